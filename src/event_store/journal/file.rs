@@ -22,7 +22,7 @@ use super::format::{
 use super::recovery::read_blocks;
 use crate::StoreError;
 
-/// The size of the longest write: at 2 ms a write, ten times what the peak needs.
+/// Blocks in the longest write. If a write takes 2 ms, this allows ten times the peak rate.
 const WRITE_BLOCKS_MAX: usize = 256;
 
 /// The journal file, open for writing.
@@ -33,17 +33,17 @@ pub(super) struct JournalFile {
     ring_blocks: usize,
     /// The block of the ring at which the next write begins.
     next_block: usize,
-    /// The writes whose frames may be only here, oldest first.
+    /// The writes that no checkpoint covers yet, oldest first. They must not be overwritten.
     needed: VecDeque<Extent>,
     /// The blocks of these writes.
     needed_blocks: usize,
-    /// Holds the longest write.
+    /// Aligned buffer with room for the longest write.
     buffer: Vec<Block>,
 }
 
 impl JournalFile {
-    /// Opens the journal in `directory`, or creates it, and gives it `header`. Its earlier writes
-    /// no longer count.
+    /// Opens the journal in `directory`, or creates it, and gives it `header`. A recovery then
+    /// ignores its earlier writes.
     pub(super) fn open(directory: &Path, header: Header) -> Result<Self, StoreError> {
         let path = directory.join(JOURNAL_FILE);
         let file_blocks = usize::try_from(header.file_bytes).expect("64 bits") / BLOCK_BYTES;
@@ -69,7 +69,7 @@ impl JournalFile {
         Ok(journal)
     }
 
-    /// Whether a run takes writes.
+    /// Whether a run has begun and not ended, so that frames can be appended.
     pub(super) const fn is_open(&self) -> bool {
         self.header.is_open()
     }
@@ -85,8 +85,8 @@ impl JournalFile {
     }
 
     fn store_header(&mut self, header: Header) -> Result<(), StoreError> {
-        // One after the other: the second copy is never newer than the first, and both are new
-        // before the run has a write.
+        // The two copies are written one after the other, so a power cut tears at most one, and the
+        // second is never newer than the first. Both are durable before the run's first write.
         for number in 0..HEADER_BLOCKS {
             self.buffer[0] = header.block(number);
             self.write_blocks(0..1, number)?;
@@ -110,7 +110,7 @@ impl JournalFile {
         }
     }
 
-    /// Whether this write overwrites no write that is needed.
+    /// Whether this write fits into the ring beside the writes that no checkpoint covers.
     pub(super) fn has_room_for(&self, write: Extent) -> bool {
         self.needed_blocks + write.blocks() <= self.ring_blocks
     }
@@ -120,7 +120,7 @@ impl JournalFile {
         self.needed_blocks >= self.ring_blocks / 4
     }
 
-    /// Durably appends the `bytes` that the log has at `write`.
+    /// Durably appends `bytes`, which are the part `write` of the log.
     pub(super) fn append(&mut self, write: Extent, bytes: &[u8]) -> Result<(), StoreError> {
         assert!(self.is_open(), "only a run takes writes");
         assert!(self.has_room_for(write), "a needed write is never overwritten");
@@ -166,15 +166,15 @@ impl JournalFile {
     }
 }
 
-/// Whether the file is a journal of this size, and so has sound sectors.
+/// Whether the file is a journal of this size, whose sectors therefore have valid checksums.
 fn is_reusable(path: &Path, file_bytes: u64) -> bool {
     let Ok(file) = File::open(path) else { return false };
     let has_header = read_blocks(&file, HEADER_BLOCKS).is_ok_and(|it| Header::find(&it).is_some());
     has_header && file.metadata().is_ok_and(|it| it.len() == file_bytes)
 }
 
-/// Publishes a file of sound, empty sectors. All its blocks are written, so that a later write
-/// changes nothing that the file system would have to commit.
+/// Atomically creates a file of empty sectors with valid checksums. All its blocks are written, so
+/// that a later write changes no metadata that the file system would have to commit.
 fn create(path: &Path, file_blocks: usize) -> io::Result<()> {
     replace_with(path, &path.with_extension("new"), UNRESTRICTED, |file| {
         file::allocate(file, (file_blocks * BLOCK_BYTES) as u64)?;

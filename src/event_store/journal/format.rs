@@ -1,7 +1,7 @@
 //! The bytes of the journal file, as described in `docs/reference/formats/log.md`.
 //!
-//! A power cut leaves each sector either old or new. Every sector has a checksum of its own, so
-//! both are sound, and a sector that is not sound proves damage.
+//! A power cut leaves each sector either old or new. Every sector has its own checksum, which is
+//! valid in both cases: the sector is *sound*. So a wrong checksum proves damage, not a torn write.
 
 use std::hash::{BuildHasher as _, RandomState};
 use std::num::NonZeroU32;
@@ -46,7 +46,7 @@ pub(super) fn random() -> u64 {
     RandomState::new().hash_one(())
 }
 
-/// The unit that a power cut leaves whole.
+/// The unit that a disk writes atomically, even during a power cut.
 #[derive(Clone, Copy, FromBytes, IntoBytes, KnownLayout, Immutable)]
 #[repr(C)]
 pub(super) struct Sector {
@@ -62,7 +62,7 @@ pub(super) struct Sector {
 
 const _: () = assert!(size_of::<Sector>() == 512);
 
-/// The part of the log that one write has. It begins and ends where a frame ends.
+/// The range of the log that one write covers. It begins and ends where a frame ends.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, FromBytes, IntoBytes, KnownLayout, Immutable)]
 #[repr(C)]
 pub(super) struct Extent {
@@ -121,7 +121,7 @@ impl Block {
 pub(super) struct Header {
     magic: [u8; 8],
     pub(super) file_bytes: u64,
-    /// The id of the run. Sectors of other runs count as old.
+    /// The id of the run. A recovery ignores the sectors of other runs.
     pub(super) run: u64,
     /// The segments were synced up to here before the run began.
     pub(super) base: Position,
@@ -129,7 +129,7 @@ pub(super) struct Header {
     /// The id that the control file had when this one was chosen; 0 for none. The header is written
     /// first, so a power cut can leave the control file with that id.
     pub(super) previous_id: u32,
-    /// 0 if the run never gets a write.
+    /// 0 if the journal is closed: the segments have the whole log, and no write follows.
     is_open: u64,
 }
 

@@ -11,7 +11,8 @@
 //! A frame is *journaled* once the journal or the segments have it durably; that confirms its
 //! orders. A *checkpoint* syncs the committed frames in the segments, which frees their room in the
 //! journal. A *run* begins with synced segments and an empty journal. Within a run the log only
-//! grows, so the journal needs no record of a cut: a cut begins a new run.
+//! grows. When consensus truncates the log (a *cut*), a new run begins, so the journal needs no
+//! record of the cut.
 
 mod file;
 mod format;
@@ -39,7 +40,7 @@ pub use self::recovery::{JournalFault, JournaledEnd};
 use self::worker::Worker;
 use crate::{Durability, StoreError, Watermark, Writer};
 
-/// While this much of the log waits for the disk, new commands wait in their rings.
+/// While this many appended bytes are not journaled yet, new commands wait in their rings.
 const WAITING_BYTES_MAX: u64 = 16 << 20;
 
 /// All that a [`Journal`] needs besides its log.
@@ -49,7 +50,7 @@ pub struct JournalOptions {
     pub durability: Durability,
     /// The segments are known to be durable up to here.
     pub durable: Position,
-    /// The journal that counts by the control file, if one does.
+    /// The id that the control file has now, if the last run depended on its journal.
     pub previous_id: Option<JournalId>,
     /// The core on which the journal's thread polls; `None` = it sleeps until there are frames.
     pub core: Option<usize>,
@@ -82,15 +83,15 @@ struct Shared {
     /// The segments are durable up to here, and all of that is committed.
     checkpoint: AtomicU64,
     wants_checkpoint: AtomicBool,
-    /// Held during each sync of the segments; set after one has failed.
+    /// Whether a sync of the segments has failed. The lock is held during each sync.
     has_failed_sync: Mutex<bool>,
     statistics: Statistics,
 }
 
 impl Journal {
     /// Opens or creates the journal of `log`, and gives it a new id. With [`Durability::Disk`] the
-    /// whole log is durable on return. What the file had is void from now on, so an earlier run
-    /// must have been [copied](JournaledEnd::copy_to_segments).
+    /// whole log is durable on return. The file's earlier contents are discarded, so the frames
+    /// of the last run must have been [copied](JournaledEnd::copy_to_segments) to the segments.
     ///
     /// Call this from a thread that is not pinned, because the journal's thread inherits its cores.
     ///
@@ -120,7 +121,8 @@ impl Journal {
         let end = log.chain().end;
         let mut header = Header::new(file_bytes, id, previous_id);
         let mut journaled = Position::FIRST;
-        // Until the control file has the new id, it vouches for the log by this header.
+        // A power cut may come before the control file has the new id. Recovery then accepts this
+        // header by `previous_id`, and trusts the segments up to its base, so they are synced.
         if is_on || previous_id.is_some() {
             log.sync()?;
             header = if is_on { header.opened(end) } else { header.closed(end) };
@@ -161,7 +163,7 @@ impl Journal {
     }
 
     /// Turns the journal on or off, without waiting for the disk. After it is turned on, no frame
-    /// counts as journaled until a run has all of them.
+    /// counts as journaled until the segments are synced and a new run has begun.
     #[inline]
     pub fn set_durability(&mut self, durability: Durability) {
         if durability == self.durability {
@@ -173,8 +175,8 @@ impl Journal {
         self.wake();
     }
 
-    /// Has the log journaled up to `end`, its current end, without waiting for that. Returns the
-    /// end of the last frame that is durable by now.
+    /// Wakes the journal's thread if the log, which ends at `end`, has grown. Never waits. Returns
+    /// the end of the last frame that is durable by now.
     ///
     /// # Errors
     /// As [`Journal::journaled`].
@@ -187,7 +189,7 @@ impl Journal {
         self.journaled()
     }
 
-    /// Makes a system call only if the thread sleeps.
+    /// Wakes the journal's thread. That takes a system call only if the thread sleeps.
     #[inline]
     fn wake(&self) {
         if let Some(thread) = &self.thread {
@@ -227,7 +229,7 @@ impl Journal {
     }
 
     /// Lets `cut` remove the frames after `end` from the log. Waits for the disk if the journal is
-    /// on, so that those frames cannot return from it.
+    /// on, so that a recovery cannot restore those frames.
     ///
     /// # Errors
     /// As [`Journal::journaled`], or that of `cut`.
@@ -252,7 +254,8 @@ impl Journal {
         self.drain()
     }
 
-    /// Does the thread's work on the caller's, unless a write has failed.
+    /// Runs `work` on the calling thread, while the journal's thread is locked out. Fails if an
+    /// earlier write has failed.
     fn with_worker(
         &self,
         work: impl FnOnce(&mut Worker) -> Result<(), StoreError>,
@@ -280,7 +283,8 @@ impl fmt::Debug for Journal {
     }
 }
 
-/// The journal's thread. It ends after a failure, because a second attempt would prove nothing.
+/// The loop of the journal's thread. It ends at the first failure: Linux may have dropped the
+/// unwritten pages, so a retry that succeeds would not show that the frames are durable.
 fn run(shared: &Shared, worker: &Mutex<Worker>, core: Option<usize>) {
     let has_core = core.is_some_and(pin);
     if core.is_some() && !has_core {
@@ -301,7 +305,7 @@ fn run(shared: &Shared, worker: &Mutex<Worker>, core: Option<usize>) {
             continue;
         }
         if has_core && shared.is_on.load(Relaxed) {
-            // Long enough for the writer to get the lock, and short beside a write.
+            // This pause lets the log's writer take the lock, and is much shorter than a disk write.
             for _ in 0..16 {
                 std::hint::spin_loop();
             }
@@ -316,8 +320,9 @@ impl Shared {
         Position(self.checkpoint.load(Acquire))
     }
 
-    /// Runs a sync of the segments. Linux reports a failed sync only once, so no other thread's
-    /// sync may succeed beside it or after it: the journal would drop the only durable copy.
+    /// Runs a sync of the segments. Syncs run one at a time, and all fail once one has failed.
+    /// Linux reports a failed sync only once, so another would seem to succeed, and the journal
+    /// would then overwrite the only durable copy of the frames.
     fn sync_segments<T>(
         &self,
         sync: impl FnOnce() -> Result<T, StoreError>,
@@ -361,7 +366,7 @@ impl JournalMonitor {
         self.0.is_on.load(Acquire)
     }
 
-    /// Whether the journal is a quarter full.
+    /// Whether a checkpoint is due, because the journal is a quarter full.
     #[must_use]
     pub fn wants_checkpoint(&self) -> bool {
         self.0.wants_checkpoint.load(Relaxed)
@@ -400,18 +405,18 @@ impl JournalMonitor {
     }
 }
 
-/// The work of a journal.
+/// Counters of a journal's writes.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct JournalStatistics {
     /// Writes to the disk.
     pub writes: u64,
-    /// Commands in them.
+    /// Commands in these writes.
     pub commands: u64,
-    /// Their size on the disk.
+    /// Size of these writes on the disk.
     pub bytes: u64,
-    /// The sum of their durations.
+    /// Total duration of these writes.
     pub write_time: Nanos,
-    /// The longest one since the statistics were last read.
+    /// The longest write since the statistics were last read.
     pub longest_write: Nanos,
     /// The age of the write that is under way; zero if there is none.
     pub waiting: Nanos,
@@ -419,7 +424,8 @@ pub struct JournalStatistics {
     pub full: u64,
 }
 
-/// In cache lines of its own, because the order thread polls those around it.
+/// The counters behind [`JournalStatistics`]. They have their own cache lines, because the order
+/// thread polls the neighbouring fields of [`Shared`].
 #[derive(Debug, Default)]
 #[repr(align(64))]
 struct Statistics {

@@ -1,8 +1,8 @@
 //! Reads a journal after the page cache was lost: finds how far the log was confirmed, tells a torn
 //! write from damage, and copies the frames into the segments.
 //!
-//! Only one write is under way at a time. So all writes before the last were complete, and the last
-//! was complete unless one of its sectors is still old.
+//! Only one write is under way at a time. So all writes before the last were complete. The last is
+//! torn if one of its sectors still has the contents of an earlier write.
 
 use std::fs::File;
 use std::io;
@@ -48,7 +48,7 @@ pub enum JournalFault {
 pub struct JournaledEnd {
     directory: PathBuf,
     segment_bytes: u64,
-    /// The position of `bytes`, where a frame ends.
+    /// The position in the log at which `bytes` begin. It is the end of a frame.
     from: Position,
     /// The log up to the end of the last write that may have been confirmed.
     bytes: Vec<u8>,
@@ -87,7 +87,8 @@ impl JournaledEnd {
         }
     }
 
-    /// Whether `directory` has a journal that readers cannot ignore: one that was not closed.
+    /// Whether `directory` has a journal that was not closed, or cannot be read. It may then have
+    /// frames that the segments lack.
     #[must_use]
     pub fn is_left_open(directory: &Path) -> bool {
         !open(directory).is_ok_and(|found| found.is_none_or(|(_, header)| !header.is_open()))
@@ -124,8 +125,8 @@ impl JournaledEnd {
         Ok(journaled)
     }
 
-    /// The log must reach this position. No later command was confirmed by this disk, unless there
-    /// is a [`JournaledEnd::fault`].
+    /// The position that the recovered log must reach. This disk confirmed no later command, unless
+    /// there is a [`JournaledEnd::fault`].
     #[must_use]
     pub fn end(&self) -> Position {
         self.from.plus(self.bytes.len() as u64)
@@ -137,7 +138,7 @@ impl JournaledEnd {
         self.is_in_segments
     }
 
-    /// The position up to which the segments alone must have the log.
+    /// The position that the segments must reach even without the journal's frames.
     pub(crate) fn end_in_segments(&self) -> Position {
         if self.is_in_segments { self.end() } else { self.from }
     }
@@ -168,7 +169,8 @@ impl JournaledEnd {
         let _lock = DirectoryLock::exclusive(&self.directory)
             .map_err(StoreError::io("lock", &self.directory))?
             .ok_or_else(|| StoreError::Locked { path: self.directory.clone() })?;
-        // Equal bytes are written too: after a failed sync they may be only in the page cache.
+        // Bytes that the segments seem to have are written too: after a failed sync they may be
+        // only in the page cache.
         for SegmentPart { path, offset, within } in self.segment_parts() {
             let file = File::options().read(true).write(true).open(&path);
             let file = file.map_err(StoreError::io("open", &path))?;
@@ -190,7 +192,7 @@ impl JournaledEnd {
         Ok(())
     }
 
-    /// Puts the data of a sector in its place, if its write is among those that count.
+    /// Copies a sector's data over `bytes`, unless its write ends after the confirmed end.
     fn overlay(&mut self, sector: &Sector) {
         let write = sector.write;
         if write.to > self.end() {
@@ -230,14 +232,14 @@ struct SegmentPart {
     path: PathBuf,
     /// Where the part begins in the segment.
     offset: u64,
-    /// Where it is among the bytes of the end.
+    /// The range of the part in `JournaledEnd::bytes`.
     within: Range<usize>,
 }
 
 /// How far the writes of a run may have been confirmed.
 struct Confirmed {
     end: Position,
-    /// Whether damage hides if there was a further write.
+    /// Whether a further write may have followed, whose sectors are all damaged.
     may_go_on: bool,
 }
 
@@ -284,7 +286,7 @@ impl Ring {
         sound.filter(|(_, sector)| sector.run == self.header.run && self.is_possible(sector))
     }
 
-    /// Whether a writer can have made this sector. A checksum alone does not bound its numbers.
+    /// Whether the sector's positions and index are in range. A valid checksum does not prove that.
     fn is_possible(&self, sector: &Sector) -> bool {
         let Extent { from, to } = sector.write;
         let sectors = sector.write.blocks() * BLOCK_SECTORS;
@@ -313,14 +315,15 @@ impl Ring {
         Confirmed { end: last.to, may_go_on: self.hides_write_at(next_place) }
     }
 
-    /// Whether a write may have begun at this place, although none of its sectors is sound. Every
-    /// write has a whole block, so one old sector in that block proves that none was complete.
+    /// Whether the block at this place is so damaged that it may have held a complete write. A
+    /// write fills at least a block, so one sound sector of an earlier write there rules that out.
     fn hides_write_at(&self, place: usize) -> bool {
         (place..place + BLOCK_SECTORS).all(|place| self.sound_sector(place).is_none())
     }
 
-    /// The first end of a frame from which the segments may lack the log up to `end`. They have
-    /// what is `durable`, and all that the ring is too small for.
+    /// The position from which the log up to `end` must be restored from the journal. The segments
+    /// are synced up to `durable`. They also have all frames that lie more than the journal's size
+    /// before `end`, because a write is overwritten only after a checkpoint.
     fn first_needed(&self, durable: Position, end: Position) -> Position {
         let oldest = Position(end.0.saturating_sub(self.header.file_bytes));
         if durable >= oldest {
@@ -343,7 +346,7 @@ fn open(directory: &Path) -> Result<Option<(File, Header)>, StoreError> {
     Ok(Some((file, header)))
 }
 
-/// The first blocks of a file. Those that it lacks or cannot read are zero, which is not sound.
+/// The first blocks of a file. Missing and unreadable blocks are zero, so their checksums fail.
 pub(super) fn read_blocks(file: &File, count: usize) -> io::Result<Vec<Block>> {
     let mut blocks = vec![Block::new_zeroed(); count];
     read_around_damage(file, blocks.as_mut_bytes(), 0)?;

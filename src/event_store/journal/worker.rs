@@ -1,5 +1,5 @@
-//! The work of the journal's thread: copies the frames that wait from the log's mapping, writes
-//! them, and publishes how far the log is journaled. No timer waits for a batch.
+//! The work of the journal's thread: copies newly appended frames from the log's mapping, writes
+//! them, and publishes how far the log is journaled. No timer delays a write.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering::{Acquire, Relaxed, Release};
@@ -15,18 +15,18 @@ use super::format::{BLOCK_BYTES, Extent};
 use crate::log::frame_end;
 use crate::{Reader, StoreError};
 
-/// The journal file and its progress. Whoever holds this may write the file.
+/// The journal file and its progress. Only the holder of its lock writes the file.
 pub(super) struct Worker {
     shared: Arc<Shared>,
     file: JournalFile,
     lines: AppendedLines,
-    /// For the paths of the segments, and the places of frames.
+    /// Syncs the segments, and gives their paths and the start of each next frame.
     log: Reader,
-    /// The current run has the frames up to here, unless the segments do.
+    /// Every frame up to here is durable, in the current run or in the segments.
     written: Position,
     /// This worker has synced the segments up to here.
     pub(super) synced: Position,
-    /// Holds the frames of the longest write.
+    /// Buffer for the frames of one write, with room for the longest.
     copied: Vec<Line>,
 }
 
@@ -48,7 +48,7 @@ impl Worker {
         Self { shared, file, lines, log, written: synced, synced, copied }
     }
 
-    /// Does the next thing that is due. Returns whether there was one.
+    /// Writes new frames, begins a run or ends one, whichever is due. Returns whether any was.
     pub(super) fn step(&mut self) -> Result<bool, StoreError> {
         match (self.shared.is_on.load(Acquire), self.file.is_open()) {
             (true, true) => self.write_waiting(),
@@ -92,12 +92,14 @@ impl Worker {
         Ok(())
     }
 
-    /// Writes the frames that wait, or as many as one write takes.
+    /// Writes the frames that are not journaled yet, as far as they fit into one write.
     fn write_waiting(&mut self) -> Result<bool, StoreError> {
-        // A leader commits by the disks of others, so its checkpoint can pass its journal.
+        // A leader commits once a quorum of other disks has a frame, so a checkpoint can cover
+        // frames that are not in its journal yet. Those need no write.
         let checkpoint = self.shared.checkpoint();
         self.written = self.written.max(checkpoint);
-        // The writer also resets the position, when it turns the journal off and on.
+        // The published position is stale after such a checkpoint, and after the log's writer has
+        // reset it by turning the journal off and on.
         if self.shared.journaled.load(Relaxed) != self.written.0 {
             self.publish_written();
         }
@@ -119,7 +121,8 @@ impl Worker {
             let time = steady_time().since(began);
             statistics.count_write(commands, (write.blocks() * BLOCK_BYTES) as u64, time);
         } else {
-            // Checkpoints free only committed frames, and a commit may be waiting for this write.
+            // The ring is full. Waiting for a checkpoint could deadlock: it frees only committed
+            // frames, and their commit may need this write. So the segments are synced instead.
             statistics.full.fetch_add(1, Relaxed);
             self.begin_run(end)?;
         }

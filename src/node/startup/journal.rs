@@ -1,5 +1,5 @@
-//! The journal at a start: brings its frames back after the page cache was lost, and opens it for
-//! the new run.
+//! The journal at a start: copies its frames into the command log after the page cache was lost,
+//! and opens it for the new run.
 
 use std::path::PathBuf;
 use std::{fs, io};
@@ -27,8 +27,8 @@ pub enum JournalLoss {
     Refuse,
     /// Fail, unless other hosts have the commands. This host then begins a new incarnation.
     RefuseIfAlone,
-    /// Keep what is sound. Trading then continues under a new session id, or this host of a cluster
-    /// as a new incarnation.
+    /// Keep the undamaged frames. A lone node then trades under a new session id, and a host of a
+    /// cluster begins a new incarnation.
     Accept,
 }
 
@@ -46,7 +46,7 @@ impl JournalLoss {
 /// # Errors
 /// [`StoreError::Journal`] as `on_loss` says, or the files cannot be read or written.
 pub fn recover_journal(config: &Config, on_loss: JournalLoss) -> Result<(), NodeError> {
-    // The caller names the remedy for a control file that is missing or damaged.
+    // The caller reports a missing or damaged control file, with the remedy.
     let Ok(known) = Control::read(&config.control().directory.join("control")) else {
         return Ok(());
     };
@@ -58,7 +58,7 @@ pub fn recover_journal(config: &Config, on_loss: JournalLoss) -> Result<(), Node
 }
 
 /// As [`recover_journal`], for a caller that has the control file. Returns the position that the
-/// log must reach, if the journal has told it.
+/// log must reach, if the journal was read and has no fault.
 pub(crate) fn copy_journal(
     config: &Config,
     control: &mut ControlFile,
@@ -66,7 +66,8 @@ pub(crate) fn copy_journal(
 ) -> Result<Option<Position>, NodeError> {
     let directory = config.logs().commands();
     let Some(&known) = control.state() else {
-        // Without its control file the log continues under a new session id, with all that it has.
+        // Without a control file the log continues under a new session id anyway, so the frames of
+        // any journal are kept.
         if on_loss == JournalLoss::Accept && is_in_the_way(config)? {
             if let Ok(Some(journaled)) = JournaledEnd::read_if_open(&directory) {
                 when_unlocked(|| journaled.copy_to_segments())?;
@@ -89,14 +90,14 @@ pub(crate) fn copy_journal(
         return Ok(None);
     }
 
-    // After a failed sync the segments may lack even what counts as durable.
+    // After a failed sync the segments may lack even frames before the durable position.
     let durable = if control.failed_syncs().commands { Position::FIRST } else { known.durable };
     let (journaled, fault) = match JournaledEnd::read(&directory, id, durable) {
         Ok(journaled) => {
             let fault = journaled.fault();
             (Some(journaled), fault)
         }
-        // The start names a log that is gone as a whole, with the remedy for that.
+        // The whole log is gone. The start reports that later, with its own remedy.
         Err(
             StoreError::Journal { fault: JournalFault::Missing, .. } | StoreError::NoLog { .. },
         ) if known.durable > Position::FIRST && is_blank_log(&directory)? => {
@@ -134,7 +135,8 @@ pub(crate) fn copy_journal(
     Ok(journaled.map(|journaled| journaled.end()))
 }
 
-/// Whether commits may be only in the journal. After a mere kill the page cache has them all.
+/// Whether commits may be only in the journal. After a kill without a reboot, the page cache
+/// still has them all.
 fn is_needed(config: &Config, known: &Control) -> Result<bool, NodeError> {
     if known.counting_journal().is_none() {
         return Ok(false);
@@ -142,7 +144,8 @@ fn is_needed(config: &Config, known: &Control) -> Result<bool, NodeError> {
     Ok(known.boot_id != boot_id().map_err(NodeError::BootId)? || lacks_positions(config)?)
 }
 
-/// Whether readers of the log would look for its end in the journal.
+/// Whether an unclosed journal of an earlier boot exists. Readers of the log would take its frames
+/// for the end of the log.
 fn is_in_the_way(config: &Config) -> Result<bool, NodeError> {
     Ok(lacks_positions(config)? && JournaledEnd::is_left_open(&config.logs().commands()))
 }
@@ -154,18 +157,19 @@ fn lacks_positions(config: &Config) -> Result<bool, NodeError> {
     Ok(committed.map_err(|source| NodeError::Examine { directory, source })?.is_none())
 }
 
-/// Renames a journal that no longer counts, so that the next run does not overwrite the evidence.
+/// Renames a journal that is no longer used, so that the next run keeps it for a diagnosis.
 fn keep_aside(config: &Config) -> Result<(), NodeError> {
     let aside = path(config).with_extension(format!("aside-{}", real_time().0));
     settle_name(config, fs::rename(path(config), aside))
 }
 
-/// Removes a journal that no longer counts, so that no reader takes it for the end of the log.
+/// Removes a journal that is no longer used, so that no reader takes it for the end of the log.
 pub(crate) fn remove_journal(config: &Config) -> Result<(), NodeError> {
     settle_name(config, fs::remove_file(path(config)))
 }
 
-/// Makes it durable that the journal has lost its name, if it had one.
+/// Syncs the directory after the journal was renamed or removed, with the result `changed`. A
+/// journal that did not exist is no error.
 fn settle_name(config: &Config, changed: io::Result<()>) -> Result<(), NodeError> {
     match changed {
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
@@ -179,8 +183,8 @@ fn path(config: &Config) -> PathBuf {
     config.logs().commands().join(JOURNAL_FILE)
 }
 
-/// The options of the journal for a run that begins with `durability`. `known` is the state that
-/// the control file has until that run is recorded.
+/// The options of the journal for a run that begins with `durability`. `known` is the state of
+/// the control file before that run.
 pub(crate) fn journal_options(
     config: &Config,
     known: Option<&Control>,

@@ -1,8 +1,8 @@
 //! The thread that makes the committed commands durable in the log's segments, and records its
 //! progress in the control file. While the journal is on, each such step is a checkpoint.
 //!
-//! It keeps the usual priority. It maps files, and a starved thread that holds the process's
-//! `mmap_lock` stops the order thread at its next page fault.
+//! The thread must not get a lower priority. It maps files, and if it starved while it held the
+//! process's `mmap_lock`, the order thread would block at its next page fault.
 
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::thread::{self, JoinHandle};
@@ -22,18 +22,19 @@ use crate::{DurabilitySwitch, NodeError};
 
 /// Interval between syncs of the pages that the sequencer has filled.
 const SYNC_INTERVAL: Duration = Duration::from_millis(5);
-/// The same after a sync that found no such page.
+/// That interval after a sync that found no filled page.
 const IDLE_INTERVAL: Duration = Duration::from_millis(50);
 /// Interval between syncs that cover the whole log, including the page that is still being filled,
-/// and are recorded. So a record becomes durable after about this time, unless the disk is slow.
+/// and that update the control file. So a command becomes durable after about this time, unless
+/// the disk is slow.
 const RECORD_INTERVAL: Duration = Duration::from_millis(100);
 
 /// The longest interval between two checkpoints. More frequent syncs would delay the journal's
-/// writes, and give the order thread a page fault each.
+/// writes, and each would cost the order thread a page fault.
 const CHECKPOINT_INTERVAL: Duration = Duration::from_secs(1);
 
-/// The boot id in the control file of a node that has given up its incarnation. With "memory", the
-/// next start of any release takes it for a power cut, and joins as a new member.
+/// The boot id in the control file of a node that has given up its incarnation. No real boot has it,
+/// so with "memory" the next start, of any release, assumes a power cut and joins as a new member.
 pub(crate) const RENOUNCED: BootId = [0; 16];
 
 counter_set! {
@@ -121,8 +122,8 @@ pub(crate) struct Background {
 impl Background {
     pub(crate) fn start(config: &Config, parts: BackgroundParts) -> Result<Self, NodeError> {
         let log = BackgroundSync::open(BackgroundSyncParts {
-            // A reader of its own, as in another process: a stage must never wait for a lock that
-            // this thread holds while it opens a file.
+            // This thread opens its own reader, as another process would: a stage must never wait
+            // for a lock that this thread holds while it opens a file.
             reader: Reader::open(&config.logs().commands())?,
             durable: parts.durable,
             writers_reader: Some(&parts.writers_reader),
@@ -155,7 +156,7 @@ impl Background {
     }
 }
 
-/// The thread of a [`Background`].
+/// The state of the thread that a [`Background`] runs.
 struct SegmentSyncer {
     log: BackgroundSync,
     control: SharedControl,
@@ -203,7 +204,8 @@ impl SegmentSyncer {
         Ok(durable)
     }
 
-    /// Takes the recorder's step of the durability switch.
+    /// Stores the durability in the control file, if a change between two trading days waits for
+    /// that. A node that has given up its incarnation stores none.
     fn record_durability(&self) -> Result<(), ControlError> {
         let Some(switch) = &self.durability_switch else { return Ok(()) };
         switch.record(|durability| {
