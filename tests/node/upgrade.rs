@@ -1,4 +1,56 @@
-//! A rolling upgrade from the last release while traders keep the cluster busy.
+//! A rolling upgrade from the last release while traders keep the cluster busy, and the refusal of
+//! a release that is too old for one.
+
+use rialto::config::Config;
+use rialto::config::secrets::load_cluster_key;
+use rialto::consensus::udp::{Sockets, UdpConfig, UdpTransport};
+use rialto::consensus::{Body, Codec, NodeId, Packet, Transport as _};
+use rialto::counters::CounterBlock;
+use rialto::types::ClusterKey;
+use rialto_site::{STEADY_MS, Setup, eventually};
+
+use crate::cluster::Cluster;
+
+/// A request to join in version 1 of the messages, by `docs/reference/formats/consensus.md`.
+fn join_in_version_1(host: u32, cluster: u64, key: &ClusterKey) -> Vec<u8> {
+    let join = Packet { from: NodeId::first(host), to: None, body: Body::Join };
+    let mut message = Vec::new();
+    // The cluster's number stands where version 2 has the serial number.
+    Codec::new(cluster, key).encode(&join, cluster, &mut message);
+    message.truncate(96);
+    message[4] = 1;
+    let hmac = ClusterKey::new(key.derive(b"rialto consensus 1")).derive(&message);
+    message.extend(hmac);
+    message
+}
+
+#[test]
+fn a_host_that_never_answers_in_version_2_is_refused_with_the_upgrade_step() {
+    // The key is accepted, and has no effect.
+    let cluster = Cluster::new("refuse_old_messages = false", [STEADY_MS; 2], &Setup::default());
+    let site = &cluster.nodes[0].site;
+    let config = Config::load(&site.config()).unwrap();
+    let listed = config.cluster().unwrap();
+    let address = |host| listed.peers.iter().find(|peer| peer.host == host).unwrap().address;
+
+    // The test takes the place of host 4, a learner that has not started.
+    let udp =
+        UdpConfig { host: 4, bind: address(4), peers: vec![(1, address(1))], mtu: listed.mtu };
+    let sockets = Sockets::bind(&udp).unwrap();
+    let mut old_host = UdpTransport::over(sockets, &udp, None, CounterBlock::none()).unwrap();
+    let key = load_cluster_key(&config.control().cluster_key_file).unwrap();
+    let join = join_in_version_1(4, listed.number, &key);
+    eventually("the host is refused", || {
+        old_host.send(1, &join);
+        old_host.flush();
+        cluster.counter(0, "replica.earlier_hosts") == 1
+    });
+
+    site.await_log("host 4 does not answer in version 2 of the messages");
+    site.await_log("upgrade that host to release 0.1.7 first");
+    assert_eq!(cluster.counter(0, "replica.learners"), 0);
+    cluster.traded();
+}
 
 mod long {
     use rialto_site::{Random, eventually, wait_for};
