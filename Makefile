@@ -69,7 +69,7 @@ soak: setup-test setup-lab ## build, then a whole venue under all faults, checke
 	@rm -rf target/soak
 	@$(BUILD) --features aeron --bins
 	@$(RIALTO)-checker target/soak --timed --minutes $(MINUTES) --python .python/bin/python \
-		$(if $(SEED),--seed $(SEED)) $(if $(RELEASED),--released $(RELEASED),$(if $(filter dpdk,$(BACKEND)),--dpdk-aeron))
+		$(if $(SEED),--seed $(SEED)) $(if $(RELEASED),--released $(RELEASED)) $(if $(filter dpdk,$(BACKEND)),--dpdk-aeron)
 
 bench: setup-bench ## make the production build, then the headline figures, and the other benchmarks; PGO=yes
 	@hwconfig/dist.sh --may-lack pgo --may-lack aeron

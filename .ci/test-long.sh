@@ -61,9 +61,10 @@ check_dist() {
         --election-ms auto --kills 3 --dir target/cluster
 }
 
-# Before the tests of mixed clusters, so that the compiler does not starve the others.
+# Before the tests, so that the compiler does not starve them. Mixed clusters need only the last
+# release. The earlier ones show that a stopped venue can go back with its stored data.
 build_releases() {
-    for release in 0.1.{1,3,4,5,6,7}; do tests/released/program.sh "$release"; done
+    for release in 0.1.{4,5,6,7}; do tests/released/program.sh "$release"; done
 }
 
 part() {

@@ -124,26 +124,24 @@ pub(crate) mod long {
     use std::path::PathBuf;
     use std::process::Command;
 
+    use rialto::engine::VERSION_MAX;
     use rialto::types::SessionId;
     use rialto_site::prints;
 
     use super::*;
 
+    /// The program `rialto` of the last release.
     pub(crate) fn release() -> PathBuf {
-        program_of("0.1.1")
-    }
-
-    pub(crate) fn program_of(release: &str) -> PathBuf {
         let script = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/released/program.sh");
-        prints(Command::new(script).arg(release)).trim().into()
+        prints(&mut Command::new(script)).trim().into()
     }
 
     /// Starts three voters; those of `released` run the program of the release.
     pub(crate) fn start(released: &[u32]) -> Cluster {
-        start_with(released, release, Logs::BehindOnDisk)
+        start_with(released, Logs::BehindOnDisk)
     }
 
-    fn start_with(released: &[u32], release: fn() -> PathBuf, logs: Logs) -> Cluster {
+    fn start_with(released: &[u32], logs: Logs) -> Cluster {
         let mut cluster = Cluster::unstarted("");
         let site = |host| {
             let setup = Setup { host, logs, ..Setup::default() };
@@ -185,92 +183,43 @@ pub(crate) mod long {
     }
 
     fn activate(cluster: &Cluster, leader: usize) {
-        eventually("all versions are known", || cluster.asks(leader, &["activate", "3"]).0);
+        let newest = VERSION_MAX.to_string();
+        eventually("all versions are known", || cluster.asks(leader, &["activate", &newest]).0);
         let given = identity(&cluster.nodes[leader].site);
         assert!(cluster.nodes.iter().all(|node| identity(&node.site) == given));
     }
 
     #[test]
-    fn an_upgrade_rolls_through_a_trading_cluster_is_taken_back_and_rolls_again() {
-        let (mut cluster, mut orders) = (start(&[1, 2, 3]), 0);
-        for program in [None, Some(&release()), None] {
-            roll(&mut cluster, program, &mut orders);
-        }
-        activate(&cluster, trade(&cluster, &mut orders));
-        let leader = trade(&cluster, &mut orders);
-        for at in 0..3 {
-            cluster.comes_to_have(at, leader);
-            assert_eq!(cluster.counter(at, "replica.unreadable"), 0);
-        }
-
-        // From now on a host with the earlier program is not admitted.
-        let other = (leader + 1) % 3;
-        cluster.nodes[other].kill9();
-        cluster.empty(other);
-        let site = &mut cluster.nodes[other].site;
-        (site.program, site.founds) = (Some(release()), false);
-        site.configure(&format!("cluster.election_ms = {QUICK_MS}"));
-        cluster.nodes[other].launch(&[]);
-        cluster.nodes[leader].site.await_log("does not know the active version");
-        trade(&cluster, &mut orders);
-    }
-
-    #[test]
     fn an_upgrade_from_the_newest_release_rolls_is_taken_back_and_rolls_again() {
-        roll_back_and_forth(last_release, Logs::OnDisk);
+        roll_thrice(start_with(&[1, 2, 3], Logs::OnDisk));
     }
 
     #[test]
     fn an_upgrade_from_the_newest_release_with_memory_rolls_is_taken_back_and_rolls_again() {
-        roll_back_and_forth(last_release, Logs::BehindOnDisk);
+        roll_thrice(start(&[1, 2, 3]));
     }
 
     /// Without the key the release has "memory" and this program "disk", so the hosts differ.
     #[test]
     fn a_cluster_without_a_durability_in_its_files_trades_through_an_upgrade_and_back() {
-        let cluster = start_with(&[1, 2, 3], last_release, Logs::BehindOnDisk);
+        let cluster = start(&[1, 2, 3]);
         for node in &cluster.nodes {
             let mut config = rialto_site::NodeConfig::read(&node.site.config());
             config.0["logs"].as_table_mut().unwrap().remove("durability").unwrap();
             config.write(&node.site.config()).unwrap();
         }
-        roll_thrice(cluster, &last_release());
+        roll_thrice(cluster);
     }
 
-    #[test]
-    fn an_upgrade_from_version_7_rolls_is_taken_back_and_rolls_again() {
-        roll_back_and_forth(|| program_of("0.1.6"), Logs::BehindOnDisk);
-    }
-
-    #[test]
-    fn an_upgrade_from_version_6_rolls_is_taken_back_and_rolls_again() {
-        roll_back_and_forth(|| program_of("0.1.5"), Logs::BehindOnDisk);
-    }
-
-    #[test]
-    fn an_upgrade_from_version_5_rolls_is_taken_back_and_rolls_again() {
-        roll_back_and_forth(|| program_of("0.1.4"), Logs::BehindOnDisk);
-    }
-
-    #[test]
-    fn an_upgrade_from_version_4_rolls_is_taken_back_and_rolls_again() {
-        roll_back_and_forth(|| program_of("0.1.3"), Logs::BehindOnDisk);
-    }
-
-    fn last_release() -> PathBuf {
-        program_of("0.1.7")
-    }
-
-    fn roll_back_and_forth(release: fn() -> PathBuf, logs: Logs) {
-        roll_thrice(start_with(&[1, 2, 3], release, logs), &release());
-    }
-
-    /// Upgrades a cluster of `release`, goes back, and upgrades it again.
-    fn roll_thrice(mut cluster: Cluster, release: &PathBuf) {
+    /// Upgrades a cluster of the last release, goes back, upgrades it again, and activates the
+    /// newest rules.
+    fn roll_thrice(mut cluster: Cluster) {
+        let release = &release();
         let mut orders = 0;
         for program in [None, Some(release), None] {
             roll(&mut cluster, program, &mut orders);
         }
+        activate(&cluster, trade(&cluster, &mut orders));
         let leader = trade(&cluster, &mut orders);
         for at in 0..3 {
             cluster.comes_to_have(at, leader);
@@ -282,7 +231,8 @@ pub(crate) mod long {
     fn a_founder_beside_nodes_of_the_release_begins_with_their_version() {
         let (mut cluster, mut orders) = (start(&[2, 3]), 0);
         let leader = trade(&cluster, &mut orders);
-        cluster.asks(leader, &["activate", "3"]).must_fail_with("is not supported by nodes");
+        let newest = VERSION_MAX.to_string();
+        cluster.asks(leader, &["activate", &newest]).must_fail_with("is not supported by nodes");
         for at in 1..3 {
             cluster.comes_to_have(at, leader);
             assert_eq!(cluster.counter(at, "replica.unreadable"), 0);

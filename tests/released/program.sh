@@ -1,17 +1,13 @@
 #!/usr/bin/env bash
 # Prints the path of a release's program `rialto`, which is built at the first call.
-# usage: program.sh [RELEASE]     by default the last one without identities and multicast groups
+# usage: program.sh [RELEASE]     by default the last one
 set -euo pipefail
 cd "$(dirname "$(realpath "$0")")/../.."
 
-RELEASE=${1:-0.1.1}
+RELEASE=${1:-0.1.7}
 commit=$(tests/released/commit.sh "$RELEASE")
 tree=$(realpath -m "${CARGO_TARGET_DIR:-target}/released/$commit-program")
-case $RELEASE in
-    0.1.1) programs=(rialto) ;;
-    0.1.3) programs=(rialto-venue rialto) ;;
-    *) programs=(rialto-{reporter,api,desk,fix,metrics,archive,venue} rialto) ;;
-esac
+programs=(rialto-{reporter,api,desk,fix,metrics,archive,venue} rialto)
 # Several tests may ask at once.
 mkdir -p "$tree"
 exec {lock}<"$tree"
@@ -19,10 +15,8 @@ flock "$lock"
 if [[ ! -x $tree/rialto || ! -x $tree/${programs[0]} ]]; then
     mkdir -p "$tree/source"
     git archive "$commit" | tar -x -C "$tree/source"
-    more=()
-    [[ $RELEASE == 0.1.1 ]] || more=(--workspace --features aeron)
     export CARGO_INCREMENTAL=0 CARGO_PROFILE_DEV_DEBUG=false
-    (cd "$tree/source" && CARGO_TARGET_DIR=$tree/target cargo build --locked "${programs[@]/#/--bin=}" "${more[@]}") >&2
+    (cd "$tree/source" && CARGO_TARGET_DIR=$tree/target cargo build --locked "${programs[@]/#/--bin=}" --workspace --features aeron) >&2
     mv "${programs[@]/#/$tree/target/debug/}" "$tree"
     rm -rf "$tree/source" "$tree/target"
 fi

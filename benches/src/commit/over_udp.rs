@@ -7,8 +7,8 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread;
 use std::time::Instant;
 
-use rialto::consensus::{Proposed, Transport};
 use rialto::consensus::udp::{Sockets, UdpConfig, UdpTransport};
+use rialto::consensus::{Proposed, Transport};
 use rialto::counters::CounterBlock;
 use rialto::types::Line;
 

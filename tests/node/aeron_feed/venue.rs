@@ -96,9 +96,9 @@ mod long {
     }
 
     #[test]
-    fn a_venue_of_version_4_is_upgraded_under_load_and_keeps_its_stops_and_its_split() {
+    fn a_venue_of_the_last_release_is_upgraded_under_load_and_keeps_its_stops_and_its_split() {
         let plan = VenuePlan::new(3).only(&[]).transport(Transport::Aeron);
-        let mut venue = Venue::start(&plan.program(crate::identity::long::program_of("0.1.3")));
+        let mut venue = Venue::start(&plan.program(crate::identity::long::release()));
         orders(&venue, "BETA01", &["sell 10 ACME market stop=24.00 gtc", "sell 5 ACME 24.50 gtc"]);
         let date = Date::of(rialto::agent::real_time().after(Nanos::from_secs(7 * 86_400)));
         venue.operate(&["split", "GLOBX", "2:1", "--date", &date.to_string()]);
@@ -130,12 +130,13 @@ mod long {
         broker.join().unwrap();
 
         venue.operate(&["day-end"]);
-        eventually("version 5 is active", || {
-            venue.run(venue.leader(), &["cluster", "activate", "5"]).0
+        let newest = rialto::engine::VERSION_MAX.to_string();
+        eventually("the newest rules are active", || {
+            venue.run(venue.leader(), &["cluster", "activate", &newest]).0
         });
         venue.operate(&["day-start"]);
         assert!(venue.run(venue.leader(), &["market", "show"]).1.contains("GLOBX: split 2:1"));
-        // Version 4 would cancel the stop order, which finds no bid at first.
+        // The stop order finds no bid at first, and waits.
         orders(&venue, "ALFA01", &["buy 1 ACME 24.00"]);
         orders(&venue, "BETA01", &["sell 1 ACME 24.00"]);
         let mut buyer = venue.broker("ALFA01");

@@ -201,6 +201,8 @@ pub(crate) struct Hosts {
     pub(crate) site: Site,
     /// The node of each host whose service runs.
     nodes: BTreeMap<u32, Child>,
+    /// The programs of each host that has others than those of `site`.
+    installed: BTreeMap<u32, PathBuf>,
     /// Size of the tmpfs of a host's logs.
     disk_mib: u64,
     storage: Storage,
@@ -225,6 +227,7 @@ impl Hosts {
         let hosts = Self {
             site,
             nodes,
+            installed: BTreeMap::new(),
             disk_mib,
             storage: arguments.storage(),
             file_system,
@@ -303,10 +306,22 @@ impl Hosts {
         tool(&format!("ip link set {switch}{host} {master}"), &[])
     }
 
+    /// Gives a host the programs in this directory, from its next start on.
+    pub(crate) fn install(&mut self, host: u32, programs: &Path) {
+        self.installed.insert(host, programs.to_owned());
+    }
+
+    /// The site, with the programs that are installed on this host.
+    pub(crate) fn site_of(&self, host: u32) -> Site {
+        let programs = self.installed.get(&host).unwrap_or(&self.site.programs);
+        Site { programs: programs.clone(), ..self.site.clone() }
+    }
+
     /// Starts the service.
     pub(crate) fn start(&mut self, host: u32) -> Result<(), Failure> {
         let line = UNIT.lines().find_map(|line| line.strip_prefix("ExecStart=rialto "));
-        self.adopt(host, self.site.spawn(host, line.ok_or("the unit has no command line")?)?);
+        let line = line.ok_or("the unit has no command line")?;
+        self.adopt(host, self.site_of(host).spawn(host, line)?);
         Ok(())
     }
 

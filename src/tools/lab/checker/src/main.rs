@@ -95,13 +95,13 @@ struct Arguments {
     /// A Python that has the package quickfix: adds a broker that trades with it.
     #[arg(long, value_name = "PROGRAM")]
     python: Option<PathBuf>,
-    /// A directory with the programs of the last release: begins with their cluster and separate
-    /// services, and upgrades them to a venue while clients trade.
-    #[arg(long, value_name = "DIRECTORY", conflicts_with = "brokers")]
+    /// A directory with the programs of the last release: begins with their venue, and upgrades it
+    /// host by host while clients trade.
+    #[arg(long, value_name = "DIRECTORY")]
     released: Option<PathBuf>,
     /// Runs a cluster with DPDK and Aeron, on several threads and on cards where the kernel has no
     /// address. The programs must be built with Aeron.
-    #[arg(long, visible_alias = "drawing", conflicts_with = "released")]
+    #[arg(long, visible_alias = "drawing")]
     dpdk_aeron: bool,
     /// Gives each host a block device with this file system, for the faults of disks. Snapshots,
     /// retention, archiving, pruning and backups run meanwhile. Needs root, FUSE and xfsprogs.
@@ -116,7 +116,7 @@ struct Arguments {
     #[arg(long, default_value = "disk")]
     durability: Durability,
     /// Threads for the agents of a node [default: as `rialto init` chooses].
-    #[arg(long, conflicts_with = "released")]
+    #[arg(long)]
     threads: Option<Threads>,
     /// Length of a trading day.
     #[arg(long, default_value_t = 60, value_parser = clap::value_parser!(u64).range(5..=600))]
@@ -224,24 +224,19 @@ fn check(arguments: &mut Arguments) -> Result<(), Failure> {
     }
     let directory = path::absolute(&arguments.directory)?;
     arguments.python = arguments.python.as_ref().map(path::absolute).transpose()?;
+    arguments.released = arguments.released.as_ref().map(path::absolute).transpose()?;
     let seed = arguments.seed.unwrap_or(now() % 1_000_000);
     println!("seed {seed}; the logs of hosts, clients and commands are in {}", directory.display());
     let programs = env::current_exe()?.with_file_name("");
     let site = Site { directory, programs, has_short_days: !arguments.heavy_member };
-    let (mut run, upgraded) = if let Some(released) = &arguments.released {
-        let released = Site { programs: path::absolute(released)?, ..site.clone() };
-        let (mut run, gateway) = Run::begin_released(arguments, &site, &released, seed)?;
-        let upgraded = run.upgrade(arguments, &released, gateway);
-        (run, upgraded)
-    } else {
-        (Run::begin(arguments, &site, seed)?, Ok(()))
-    };
+    let mut run = Run::begin(arguments, &site, seed)?;
     if let Some(rules) = &arguments.alerts {
         return run.check_alerts(arguments, rules);
     }
     if arguments.heavy_member {
         return run.check_heavy_member(Duration::from_mins(arguments.minutes));
     }
+    let upgraded = arguments.released.as_ref().map_or(Ok(()), |released| run.upgrade(released));
     let ended =
         upgraded.and_then(|()| disturb(arguments, &mut run)).and_then(|()| run.stop_trading());
     let ended = ended.and_then(|()| run.end());

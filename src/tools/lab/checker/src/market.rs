@@ -197,8 +197,7 @@ pub(crate) fn settings(arguments: &Arguments) -> String {
             None if !arguments.dpdk_aeron => "",
             _ => THREADS,
         },
-        if arguments.may_cause(&[Fault::FlipBit, Fault::ZeroBlock]) && arguments.released.is_none()
-        {
+        if arguments.may_cause(&[Fault::FlipBit, Fault::ZeroBlock]) {
             "logs.scrub_pause_s = 2\n"
         } else {
             ""

@@ -50,9 +50,6 @@ pub(crate) struct Records {
     pub(crate) losses: Vec<Loss>,
     /// Programs that ended or panicked by themselves.
     pub(crate) crashes: Vec<String>,
-    /// Until this time the released services answered. They are known to be wrong about orders
-    /// that are under way, so only their reports and outcomes are judged.
-    pub(crate) upgraded: Time,
     /// By host, at the end of the run.
     pub(crate) views: BTreeMap<u32, Views>,
 }

@@ -100,12 +100,12 @@ impl Venue {
 
     /// Runs an operator's command that may be repeated until it succeeds.
     pub(crate) fn insist(&mut self, host: u32, line: &str) -> Result<String, Failure> {
-        self.until("a command succeeds", |venue| venue.hosts.site.rialto(host, line))
+        self.until("a command succeeds", |venue| venue.hosts.site_of(host).rialto(host, line))
     }
 
     /// Starts the first host, which `init` or `restore` has prepared, and joins the others to it.
     pub(crate) fn form(&mut self) -> Result<(), Failure> {
-        self.start_new(1)?;
+        self.hosts.start(1)?;
         for host in [2, 3] {
             let site = &self.hosts.site;
             let token = site.data(1).join(format!("tokens/{host}.token"));
@@ -119,15 +119,6 @@ impl Venue {
     pub(crate) fn join(&mut self, host: u32, through: u32) -> Result<(), Failure> {
         self.insist(host, &format!("join 10.9.1.{through} --token token"))?;
         fs::remove_file(self.hosts.site.directory.join("token"))?;
-        self.start_new(host)
-    }
-
-    /// A file from a migrated host names that host's address, which the operator must remove.
-    fn start_new(&mut self, host: u32) -> Result<(), Failure> {
-        let file = self.hosts.site.etc(host).join("node.toml");
-        let text = fs::read_to_string(&file)?;
-        let kept = text.split_inclusive('\n').filter(|line| !line.starts_with("feed.source"));
-        fs::write(&file, kept.collect::<String>())?;
         self.hosts.start(host)
     }
 
@@ -181,6 +172,11 @@ impl Run {
         fs::write(file("market.toml"), market)?;
         fs::write(file("settings.toml"), settings)?;
         let mut venue = Venue::new(arguments, site.clone())?;
+        if let Some(released) = &arguments.released {
+            for host in HOSTS {
+                venue.hosts.install(host, released);
+            }
+        }
         let mut init = format!(
             "init --market market.toml --hosts {MEMBERS} --address {SERVICE} \
              --api-firm {} --settings settings.toml",
@@ -191,7 +187,7 @@ impl Run {
             let card = "net_af_packet0,iface=card";
             init = format!("{init} --dpdk {card}@{}/24 --transport aeron", trading(SERVICE));
         }
-        site.rialto(1, &init)?;
+        venue.hosts.site_of(1).rialto(1, &init)?;
         venue.form()?;
         for name in ["admin1.secret", "admin2.secret"] {
             fs::copy(site.data(1).join("staff").join(name), file(name))?;
@@ -205,7 +201,7 @@ impl Run {
     }
 
     /// Starts the clients.
-    pub(crate) fn trade(
+    fn trade(
         arguments: &Arguments,
         mut venue: Venue,
         key: Key,

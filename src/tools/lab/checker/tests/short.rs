@@ -73,6 +73,16 @@ mod long {
     }
 
     #[test]
+    fn a_venue_of_the_last_release_with_dpdk_and_aeron_is_upgraded_under_load() {
+        let script = concat!(env!("CARGO_MANIFEST_DIR"), "/../../../../tests/released/program.sh");
+        let built = Command::new(script).stderr(Stdio::inherit()).output().unwrap();
+        assert!(built.status.success());
+        let program = String::from_utf8(built.stdout).unwrap();
+        let programs = Path::new(program.trim()).parent().unwrap().to_str().unwrap();
+        short_run(&["--released", programs, "--dpdk-aeron", "--brokers", "2"]);
+    }
+
+    #[test]
     fn a_venue_with_durability_memory_keeps_its_rules_too() {
         short_run(&["--durability", "memory"]);
     }

@@ -153,7 +153,7 @@ fn requests(evidence: &Evidence, party: Party, record: &Fix, findings: &mut Vec<
         if let Some(step) = answered(message, record, |step| !answers.contains_key(&step)) {
             answers.entry(step.number).or_default().push(message);
             let is_repeat = record.resent.contains(&step.number) || message.get(97) == "Y";
-            if !is_repeat && message.at > evidence.records.upgraded {
+            if !is_repeat {
                 let holds = is_true_answer(log, party, &step, message, &known);
                 demand!(findings, Truth, holds, "{name}'s {step:?} got {message:?}");
             }

@@ -241,8 +241,7 @@ fn untell(evidence: &mut Evidence, party: Party) -> Option<()> {
 /// The span with the most new fills.
 fn busy_span(evidence: &mut Evidence) -> Option<&mut Span> {
     let changes = |span: &&mut Span| span.fills.iter().filter(|(is_change, _)| *is_change).count();
-    let upgraded = evidence.records.upgraded;
-    evidence.records.stream.iter_mut().filter(|span| span.began > upgraded).max_by_key(changes)
+    evidence.records.stream.iter_mut().max_by_key(changes)
 }
 
 /// A request of REST that has entered an order at its first attempt.

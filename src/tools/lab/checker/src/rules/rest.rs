@@ -10,9 +10,8 @@ use crate::records::{Answer, Call, FillRow, OrderRow, Span};
 use crate::script::Action;
 
 pub(super) fn check(evidence: &Evidence, findings: &mut Vec<Finding>) {
-    let upgraded = evidence.records.upgraded;
     for call in &evidence.records.rest {
-        for answer in call.answers.iter().filter(|answer| answer.at > upgraded) {
+        for answer in &call.answers {
             let holds = is_true_answer(evidence.log_at(answer.at), call, answer);
             demand!(findings, Truth, holds, "REST: {call:?}");
         }
@@ -24,7 +23,7 @@ pub(super) fn check(evidence: &Evidence, findings: &mut Vec<Finding>) {
         let holds = made.len() == days.len() && made.len() <= may_act && !call.answers.is_empty();
         demand!(findings, Outcome, holds, "REST has made the orders {made:?}: {call:?}");
     }
-    for span in evidence.records.stream.iter().filter(|span| span.began > upgraded) {
+    for span in &evidence.records.stream {
         stream(evidence.log_at(span.began), span, findings);
     }
 }

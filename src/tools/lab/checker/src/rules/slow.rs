@@ -19,7 +19,7 @@ pub(super) fn check(evidence: &Evidence, findings: &mut Vec<Finding>) {
     let records = &evidence.records;
     rest_requests(evidence, findings);
     fix_requests(evidence, findings);
-    for shown in records.shown.iter().filter(|shown| shown.at > records.upgraded) {
+    for shown in &records.shown {
         let log = evidence.log_at(shown.at);
         let due = log.committed(shown.at - AGE_MS).feed_time;
         let Some(time) = log_time(log, &shown.position) else { continue };
@@ -77,7 +77,7 @@ fn is_held(evidence: &Evidence, sent: Time, order: u64) -> bool {
 }
 
 fn rest_requests(evidence: &Evidence, findings: &mut Vec<Finding>) {
-    for call in evidence.records.rest.iter().filter(|it| it.sent > evidence.records.upgraded) {
+    for call in &evidence.records.rest {
         let log = evidence.log_at(call.sent);
         let starts = iter::once(call.sent).chain(call.answers.iter().map(|answer| answer.at));
         let attempts = starts.zip(&call.answers);
@@ -107,12 +107,11 @@ fn rest_requests(evidence: &Evidence, findings: &mut Vec<Finding>) {
 }
 
 fn fix_requests(evidence: &Evidence, findings: &mut Vec<Finding>) {
-    let upgraded = evidence.records.upgraded;
     for party in [FIX, QUICKFIX] {
         let Some(record) = evidence.records.fix.get(party.port) else { continue };
         let name = party.name;
         let made = |sent, step| evidence.log_at(sent).made(party.account, step).first().copied();
-        for &(sent, step) in record.sent.values().filter(|(sent, _)| *sent > upgraded) {
+        for &(sent, step) in record.sent.values() {
             if let Action::Cancel { of } = step.action {
                 let holds = made(sent, of).is_none_or(|order| !is_held(evidence, sent, order));
                 demand!(findings, Cancel, holds, "{name}'s order outlived {step:?} of {sent}");
@@ -122,7 +121,7 @@ fn fix_requests(evidence: &Evidence, findings: &mut Vec<Finding>) {
                 demand!(findings, Entry, holds, "{name}'s {step:?} of {sent} entered at {at}");
             }
         }
-        for answer in record.heard.iter().filter(|answer| answer.at > upgraded) {
+        for answer in &record.heard {
             if let Some(&(sent, step)) = step_of(answer.get(790)).and_then(|n| record.sent.get(&n))
                 && let Action::Status { of } = step.action
                 && let Some(order) = made(sent, of)
