@@ -33,7 +33,7 @@ pub enum Update<'a> {
 /// The exchange as a strategy sees it. `examples/strategy.rs` uses it.
 #[derive(Debug)]
 pub struct Venue {
-    link: Link,
+    backend: Backend,
     /// The received items, and the offset of the next.
     items: (Vec<u8>, usize),
     timers: BinaryHeap<Reverse<u64>>,
@@ -43,7 +43,7 @@ pub struct Venue {
 }
 
 #[derive(Debug)]
-enum Link {
+enum Backend {
     Live(Box<Live>),
     /// The socket, the answer to the current turn, and the requests on their way.
     Lockstep(BufReader<UnixStream>, Vec<u8>, Unanswered),
@@ -59,8 +59,8 @@ impl Venue {
         let failed = |source| ClientError::Io { action: "find the venue", source };
         if let Some(number) = env::var(lockstep::SOCKET).ok().and_then(|it| it.parse().ok()) {
             let socket = BufReader::new(inherited(number).map_err(failed)?.into());
-            let link = Link::Lockstep(socket, Vec::new(), Unanswered::default());
-            return Ok(Self::over(link, Vec::new(), 1));
+            let backend = Backend::Lockstep(socket, Vec::new(), Unanswered::default());
+            return Ok(Self::over(backend, Vec::new(), 1));
         }
         let unset =
             || failed(io::Error::other("set RIALTO_CREDENTIALS to the file of --credentials"));
@@ -74,12 +74,12 @@ impl Venue {
     pub fn open(credentials: &Path) -> Result<Self, ClientError> {
         let mut items = Vec::new();
         let (live, next_number) = Live::open(credentials, &mut items)?;
-        Ok(Self::over(Link::Live(Box::new(live)), items, next_number))
+        Ok(Self::over(Backend::Live(Box::new(live)), items, next_number))
     }
 
-    fn over(link: Link, items: Vec<u8>, next_number: u32) -> Self {
+    fn over(backend: Backend, items: Vec<u8>, next_number: u32) -> Self {
         Self {
-            link,
+            backend,
             items: (items, 0),
             timers: BinaryHeap::new(),
             now: 0,
@@ -100,9 +100,9 @@ impl Venue {
     /// heartbeats of a quiet market. Above 3 seconds, [`Venue::receive`] warns on standard error.
     #[must_use]
     pub fn age(&self) -> Duration {
-        match &self.link {
-            Link::Live(live) => live.age(),
-            Link::Lockstep(..) => Duration::ZERO,
+        match &self.backend {
+            Backend::Live(live) => live.age(),
+            Backend::Lockstep(..) => Duration::ZERO,
         }
     }
 
@@ -125,12 +125,12 @@ impl Venue {
     /// [`ClientError`].
     pub fn send(&mut self, message: &[u8]) -> Result<(), ClientError> {
         self.chains.sent(message);
-        match &mut self.link {
-            Link::Live(live) => return live.send(message),
-            Link::Lockstep(..) if message.len() >= u16::MAX.into() => {
+        match &mut self.backend {
+            Backend::Live(live) => return live.send(message),
+            Backend::Lockstep(..) if message.len() >= u16::MAX.into() => {
                 return Err(ClientError::TooLong(message.len()));
             }
-            Link::Lockstep(_, answer, unanswered) => {
+            Backend::Lockstep(_, answer, unanswered) => {
                 unanswered.sent(message);
                 Item { kind: OUCH, time: self.now, message }.append_to(answer);
             }
@@ -178,11 +178,11 @@ impl Venue {
         self.timers.clear();
         let has_ended =
             Item::first_of(&self.items.0[self.items.1..]).is_some_and(|it| it.kind == END);
-        match &mut self.link {
-            Link::Live(live) => return live.close(&mut self.items.0),
-            Link::Lockstep(.., unanswered) if has_ended => unanswered.give_up(Ok(()))?,
+        match &mut self.backend {
+            Backend::Live(live) => return live.close(&mut self.items.0),
+            Backend::Lockstep(.., unanswered) if has_ended => unanswered.give_up(Ok(()))?,
             // The replay still plays them.
-            Link::Lockstep(.., unanswered) => *unanswered = Unanswered::default(),
+            Backend::Lockstep(.., unanswered) => *unanswered = Unanswered::default(),
         }
         self.items.0.truncate(self.items.1);
         Item { kind: END, time: self.now, message: &[] }.append_to(&mut self.items.0);
@@ -196,7 +196,7 @@ impl Venue {
     /// venue closes the connection when a second program logs in to the port.
     pub fn receive(&mut self) -> Result<Option<Update<'_>>, ClientError> {
         loop {
-            if let Link::Live(live) = &mut self.link {
+            if let Backend::Live(live) = &mut self.backend {
                 live.watch();
             }
             let timer = self.timers.peek().map(|timer| timer.0);
@@ -209,7 +209,7 @@ impl Venue {
                 // Timers that were set before the first update count from it.
                 self.timers =
                     self.timers.drain().map(|it| Reverse(it.0.saturating_add(time))).collect();
-            } else if matches!(self.link, Link::Live(_)) {
+            } else if matches!(self.backend, Backend::Live(_)) {
                 if kind == TIME {
                     self.timers.pop();
                     (self.now, self.items.1) = (time, self.items.1 + size);
@@ -231,7 +231,7 @@ impl Venue {
                 OUCH => {
                     let message = &self.items.0[message];
                     self.chains.heard(message);
-                    if let Link::Lockstep(.., unanswered) = &mut self.link {
+                    if let Backend::Lockstep(.., unanswered) = &mut self.backend {
                         unanswered.heard(message);
                     }
                     return Ok(Some(Update::Ouch(message)));
@@ -244,9 +244,9 @@ impl Venue {
     fn fetch(&mut self, timer: Option<u64>) -> Result<(), ClientError> {
         let (items, has_begun) = (&mut self.items.0, std::mem::take(&mut self.items.1) > 0);
         items.clear();
-        let (socket, answer) = match &mut self.link {
-            Link::Live(live) => return live.poll(timer, items),
-            Link::Lockstep(socket, answer, _) => (socket, answer),
+        let (socket, answer) = match &mut self.backend {
+            Backend::Live(live) => return live.poll(timer, items),
+            Backend::Lockstep(socket, answer, _) => (socket, answer),
         };
         let mut take_turn = || {
             if has_begun {
@@ -272,7 +272,7 @@ impl Drop for Venue {
         if let Err(why) = self.close() {
             let _no_reader = writeln!(io::stderr(), "rialto: {why}");
         }
-        if let Link::Lockstep(socket, answer, _) = &mut self.link {
+        if let Backend::Lockstep(socket, answer, _) = &mut self.backend {
             lockstep::seal(answer);
             let _replay_has_ended = socket.get_mut().write_all(answer);
         }

@@ -13,7 +13,7 @@ use rialto_config::{CONFIG_VARIABLE, Config, PACKAGE_CONFIG};
 use rialto_net::ipv4::Ipv4Network;
 use rialto_runtime::sys::atomic_file::replace;
 use rialto_runtime::sys::file::{create_directory_with, sync_name};
-use rialto_runtime::sys::interface::{Link, links};
+use rialto_runtime::sys::interface::{InterfaceAddress, links};
 use rialto_runtime::sys::owner::{become_owner, is_root};
 
 /// The data of a host that runs the shipped service, and the user who runs it.
@@ -73,7 +73,7 @@ pub(super) fn write_new(path: &Path, text: &str, mode: u32) -> io::Result<()> {
 
 /// The interface of this machine in whose network `address` lies, with its own address there. Of
 /// several, the one with the smallest network.
-pub fn network_of(address: Ipv4Addr) -> io::Result<Option<(Link, Ipv4Network)>> {
+pub fn network_of(address: Ipv4Addr) -> io::Result<Option<(InterfaceAddress, Ipv4Network)>> {
     let networks = links()?.into_iter().filter_map(|link| {
         let network = Ipv4Network::new(link.address?, link.prefix)?;
         network.network().contains(address).then_some((link, network))

@@ -95,7 +95,7 @@ impl<T: Transport + std::fmt::Debug> Agent for Gateway<T> {
 
     fn on_close(&mut self) -> Result<(), AgentError> {
         for connection in self.core.connections.iter_mut().filter_map(Option::take) {
-            connection.link.close(&mut self.transport);
+            connection.socket.close(&mut self.transport);
         }
         self.relay_feed();
         if self.relay.is_some() {

@@ -192,7 +192,7 @@ impl Core {
             let owner = EventHeader::view(lines).map_or(PortId::NONE, |header| header.port);
             let form = ports.form_for(port, owner);
             let packet = self.encoder.encode(form, lines, &event, message.stamp, midnight);
-            if !connection.link.send(next, &packet, &mut self.peers, transport) {
+            if !connection.socket.send(next, &packet, &mut self.peers, transport) {
                 work.is_connection_full = true;
                 break;
             }

@@ -7,17 +7,17 @@ use rialto_protocol::types::{Epoch, Nanos, PortId, PortName};
 use rialto_protocol::wire::soup::LoginRequest;
 
 use super::arrivals::Input;
-use super::link::Link;
 use super::ports::Ports;
 use super::replay::Cursor;
 use super::session::Session;
+use super::socket::SessionSocket;
 use super::throttle::Throttle;
 
 /// State of one participant, connected by TCP or sending datagrams.
 #[derive(Debug)]
 #[repr(align(64))]
 pub(super) struct ClientConnection {
-    pub(super) link: Link,
+    pub(super) socket: SessionSocket,
     /// Identifies the connection in the log.
     pub(super) token: types::Connection,
     pub(super) peer: SocketAddrV4,
@@ -72,14 +72,14 @@ pub(super) enum Turn {
 
 impl ClientConnection {
     pub(super) fn new(
-        link: Link,
+        socket: SessionSocket,
         token: types::Connection,
         peer: SocketAddrV4,
         throttle: Throttle,
         now: Nanos,
     ) -> Self {
         Self {
-            link,
+            socket,
             token,
             peer,
             session: Session::new(now),

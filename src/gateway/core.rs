@@ -20,7 +20,6 @@ use super::connection::{ClientConnection, LoginState, Turn, slot_in};
 use super::history::History;
 use super::inbound::Market;
 use super::leadership::Leadership;
-use super::link::Link;
 use super::log_limits::LogLimits;
 use super::login_guard::LoginGuard;
 use super::merge::Merge;
@@ -29,6 +28,7 @@ use super::outbound::Encoder;
 use super::peers::Peers;
 use super::ports::Ports;
 use super::session::Due;
+use super::socket::SessionSocket;
 use super::stopped::StoppedFirms;
 use super::traces::Tracing;
 use super::window::Window;
@@ -193,7 +193,7 @@ impl Core {
         self.leadership.follow();
         for slot in self.slots() {
             let Some(connection) = self.take_connection(slot) else { continue };
-            connection.link.abort(transport);
+            connection.socket.abort(transport);
             if let LoginState::Up { port, .. } = connection.login
                 && let Some(port) = self.ports.get_mut(port)
             {
@@ -230,7 +230,7 @@ impl Core {
         transport: &mut T,
     ) {
         if let Some(connection) = &self.connections[slot as usize] {
-            connection.link.close(transport);
+            connection.socket.close(transport);
         }
         self.depart(slot, reason);
     }
@@ -250,7 +250,7 @@ impl Core {
         let Some(connection) = &self.connections[slot as usize] else { return };
         let LoginState::Up { port, .. } = connection.login else { return };
         let source = *connection.peer.ip();
-        let is_shut_out = !connection.link.is_tcp() && !self.login_guard.permits_any(source);
+        let is_shut_out = !connection.socket.is_tcp() && !self.login_guard.permits_any(source);
         let name = self.ports.get(port).map(|port| port.name);
         if is_shut_out || name.is_some_and(|name| !self.login_guard.permits(name, source)) {
             self.counters.expelled += 1;
@@ -354,10 +354,10 @@ impl Core {
     fn send_heartbeat<T: Transport>(&mut self, slot: u32, transport: &mut T) {
         let Some(connection) = &mut self.connections[slot as usize] else { return };
         connection.session.note_sent(self.now);
-        if !connection.link.is_tcp() && self.peers.has_ended(slot) {
+        if !connection.socket.is_tcp() && self.peers.has_ended(slot) {
             self.repeat_end(slot, transport);
         } else {
-            connection.link.heartbeat(connection.cursor.next, &mut self.peers, transport);
+            connection.socket.heartbeat(connection.cursor.next, &mut self.peers, transport);
         }
     }
 
@@ -370,7 +370,7 @@ impl Core {
     pub(super) fn slot_of_id(&self, id: ConnectionId) -> Option<u32> {
         let slot = self.slot_for(id);
         let connection = self.connections.get(slot as usize)?.as_ref()?;
-        (connection.link == Link::Tcp(id)).then_some(slot)
+        (connection.socket == SessionSocket::Tcp(id)).then_some(slot)
     }
 
     /// The slot of the connection that the log knows by `token`, if the gateway still has it.
@@ -383,7 +383,7 @@ impl Core {
     /// Frees a slot, and returns its connection. Neither the peer nor the log is told.
     pub(super) fn take_connection(&mut self, slot: u32) -> Option<ClientConnection> {
         let connection = self.connections.get_mut(slot as usize)?.take()?;
-        if !connection.link.is_tcp() {
+        if !connection.socket.is_tcp() {
             self.peers.release(slot);
         }
         Some(connection)

@@ -15,7 +15,7 @@ use super::arrivals::{Item, length};
 use super::connection::{ClientConnection, LoginState, connection_token};
 use super::core::Core;
 use super::inbound::{self, Origin};
-use super::link::Link;
+use super::socket::SessionSocket;
 use super::stopped::TOO_MANY_REQUESTS;
 use super::throttle::Throttle;
 
@@ -75,8 +75,8 @@ impl Core {
         };
         let token = connection_token(self.config.shard, slot, self.peers.generation(slot));
         let throttle = Throttle::new(self.config.messages_per_second_max);
-        let link = Link::Udp { slot, address: from };
-        let mut connection = ClientConnection::new(link, token, from, throttle, now);
+        let socket = SessionSocket::Udp { slot, address: from };
+        let mut connection = ClientConnection::new(socket, token, from, throttle, now);
         connection.session.note_login();
         let login = as_in_soup(login);
         connection.login = LoginState::Held { login, not_before: now };
@@ -213,7 +213,7 @@ impl Core {
         }
         connection.session.note_received(now);
         let next = connection.cursor.next;
-        connection.link.accept(session, next, &mut self.peers, transport);
+        connection.socket.accept(session, next, &mut self.peers, transport);
     }
 
     /// Handles a peer's request to send messages again. They are read from the log in the session's

@@ -35,6 +35,6 @@ impl Core {
                 Answer::Instrument { symbol, price_decimals }
             }
         };
-        connection.link.send_text(&answer, transport);
+        connection.socket.send_text(&answer, transport);
     }
 }

@@ -23,8 +23,8 @@ use super::arrivals::{Entry, Item, length};
 use super::connection::{ClientConnection, LoginState, connection_token};
 use super::core::Core;
 use super::inbound::{self, Origin, Written};
-use super::link::Link;
 use super::session::{PACKET_LENGTH_MAX, Received, Request, Violation};
+use super::socket::SessionSocket;
 use super::stopped::TOO_MANY_REQUESTS;
 use super::throttle::{OVER_TOO_LONG, Throttle, Verdict};
 
@@ -145,7 +145,8 @@ impl Core {
         self.grow(slot);
         let token = connection_token(self.config.shard, slot, id.generation);
         let throttle = Throttle::new(self.config.messages_per_second_max);
-        let connection = ClientConnection::new(Link::Tcp(id), token, peer, throttle, self.now);
+        let connection =
+            ClientConnection::new(SessionSocket::Tcp(id), token, peer, throttle, self.now);
         self.connections[slot as usize] = Some(connection);
         self.arm_timer(slot);
         self.counters.connections += 1;
@@ -264,7 +265,7 @@ impl Core {
         if state != SpanState::Exhausted || input.entries > 0 {
             return;
         }
-        if !connection.link.is_tcp() {
+        if !connection.socket.is_tcp() {
             return;
         }
         if input.unread > input.before(span.end) {
@@ -289,8 +290,8 @@ impl Core {
         let Some(connection) = &mut self.connections[slot as usize] else {
             return Break(SpanState::LeftQueue);
         };
-        let id = match (connection.login, connection.link) {
-            (LoginState::Up { .. } | LoginState::None, Link::Tcp(id)) => id,
+        let id = match (connection.login, connection.socket) {
+            (LoginState::Up { .. } | LoginState::None, SessionSocket::Tcp(id)) => id,
             (LoginState::Held { login, not_before }, _) if self.now >= not_before => {
                 return Break(self.read_login(slot, &login, arrived, transport));
             }
@@ -471,7 +472,7 @@ impl Core {
             warn!(peer = %connection.peer, name, "disconnected: {why}");
         }
         self.counters.floods += 1;
-        connection.link.send_text(&why, transport);
+        connection.socket.send_text(&why, transport);
         self.disconnect(slot, DownReason::Violation, transport);
     }
 

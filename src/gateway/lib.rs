@@ -11,7 +11,7 @@
 //! |---|---|
 //! | the stage | `open` builds it, `agent` runs it, `core` has its state, `leadership` its phase |
 //! | an order's way in | `intake` or `datagrams`, `arrivals`, [`session`], `inbound`, `window` |
-//! | an answer's way out | `feed`, `tail`, `outbound`, `link` |
+//! | an answer's way out | `feed`, `tail`, `outbound`, `socket` |
 //! | missed messages | `catch_up`, `replay`, `history` |
 //! | ports and sessions | `ports`, `tokens`, `connection`, `peers`, `inquiries` |
 //! | logins | `logins`, `login_guard`, `refusal` |
@@ -30,7 +30,6 @@ mod inbound;
 mod inquiries;
 mod intake;
 mod leadership;
-mod link;
 mod log_limits;
 mod login_guard;
 mod logins;
@@ -44,6 +43,7 @@ mod refusal;
 mod replay;
 mod sampler;
 pub mod session;
+mod socket;
 mod stopped;
 mod tail;
 mod throttle;

@@ -52,7 +52,7 @@ impl Core {
     ) {
         let Some(connection) = &self.connections[slot as usize] else { return };
         let source = *connection.peer.ip();
-        let is_tcp = connection.link.is_tcp();
+        let is_tcp = connection.socket.is_tcp();
         let is_operator = self.config.serves == PortKind::Admin;
 
         // The secret comes first, because the later refusals reveal something about the port.
@@ -62,7 +62,7 @@ impl Core {
         };
         if Some(login.session) == SessionId::new(PROBE_SESSION) {
             if let Some(connection) = self.take_connection(slot) {
-                connection.link.reject(Refusal::NoDay(None), transport);
+                connection.socket.reject(Refusal::NoDay(None), transport);
             }
             return;
         }
@@ -188,7 +188,7 @@ impl Core {
         let Some(port) = self.ports.get(id) else { return false };
         let Some(connection) = &self.connections[slot as usize] else { return false };
         let first_read = connection.session.login_time();
-        let is_tcp = connection.link.is_tcp();
+        let is_tcp = connection.socket.is_tcp();
 
         let is_takeover = !port.epoch.is_none();
         let is_paced = self.stopped.is_exhausted(id, &self.ports, now);
@@ -235,7 +235,7 @@ impl Core {
             connection: connection.token,
             source_address: connection.peer.ip().octets(),
             source_port: connection.peer.port(),
-            transport: connection.link.transport_code(),
+            transport: connection.socket.transport_code(),
             ..PortUp::new_zeroed()
         };
         self.stopped.count_login(port, &self.ports, self.now);
@@ -280,7 +280,7 @@ impl Core {
         let is_authenticated = refusal.letter() == LoginReject::SessionNotAvailable;
         // The source address of a datagram can be forged, so over UDP a refusal is only logged if
         // the secret was correct.
-        if (is_authenticated || connection.link.is_tcp())
+        if (is_authenticated || connection.socket.is_tcp())
             && self.log_limits.has_room_for_refusal(refusal, self.now)
         {
             let peer = connection.peer;
@@ -290,7 +290,7 @@ impl Core {
                 info!(%peer, %name, "login refused: {refusal}");
             }
         }
-        connection.link.reject(refusal, transport);
+        connection.socket.reject(refusal, transport);
     }
 }
 

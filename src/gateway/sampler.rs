@@ -9,7 +9,7 @@ use rialto_runtime::counters::connections::ConnectionRow;
 use rialto_runtime::sys::tcp::TcpInfo;
 
 use super::core::Core;
-use super::link::Link;
+use super::socket::SessionSocket;
 
 /// The time between the samples of two slots. A sample of a kernel socket takes three system calls.
 const SLOT_TIME: Nanos = Nanos::from_micros(500);
@@ -98,9 +98,9 @@ impl Sampler {
 
 fn sample(core: &mut Core, slot: u32, transport: &mut impl Transport) -> Option<Sample> {
     let connection = core.connections.get(slot as usize)?.as_ref()?;
-    let info = match connection.link {
-        Link::Tcp(id) => transport.tcp_info(id)?,
-        Link::Udp { .. } => {
+    let info = match connection.socket {
+        SessionSocket::Tcp(id) => transport.tcp_info(id)?,
+        SessionSocket::Udp { .. } => {
             let retransmissions = core.peers.retransmission(slot)?.total;
             TcpInfo { retransmissions, ..TcpInfo::default() }
         }
@@ -108,7 +108,7 @@ fn sample(core: &mut Core, slot: u32, transport: &mut impl Transport) -> Option<
     Some(Sample {
         port: connection.port_name(&core.ports),
         peer: connection.peer,
-        is_tcp: connection.link.is_tcp(),
+        is_tcp: connection.socket.is_tcp(),
         throttled: connection.throttled,
         info,
     })

@@ -14,9 +14,9 @@ use rialto_protocol::wire::soup::{self, Packet};
 
 use super::connection::{ClientConnection, LoginState};
 use super::core::Core;
-use super::link::Link;
 use super::ports::Ports;
 use super::session::PACKET_LENGTH_MAX;
+use super::socket::SessionSocket;
 
 /// Why the session of a stopped firm is ended.
 pub(super) const TOO_MANY_REQUESTS: &str =
@@ -100,13 +100,13 @@ impl Core {
         for slot in self.slots() {
             if let Some(ClientConnection {
                 login: LoginState::Held { login, .. },
-                link: link @ Link::Tcp(id),
+                socket: socket @ SessionSocket::Tcp(id),
                 ..
             }) = self.connections[slot as usize]
                 && self.ports.named(login.name).is_some_and(|port| port.firm == firm)
                 && has_request(transport.received(id))
             {
-                link.send_text(&SENT_WHILE_STOPPED, transport);
+                socket.send_text(&SENT_WHILE_STOPPED, transport);
                 self.disconnect(slot, DownReason::Lost, transport);
             }
         }

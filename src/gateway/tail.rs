@@ -94,7 +94,7 @@ impl Core {
         let midnight = self.day.map_or(Nanos::ZERO, |day| day.midnight);
         let form = self.ports.form_for(reader, owner);
         let packet = self.encoder.encode(form, record.lines, event, LogStamp::of(record), midnight);
-        if connection.link.send(connection.cursor.next, &packet, &mut self.peers, transport) {
+        if connection.socket.send(connection.cursor.next, &packet, &mut self.peers, transport) {
             connection.cursor.next += 1;
             connection.session.note_sent(self.now);
             self.counters.messages_out += 1;
@@ -220,7 +220,7 @@ impl Core {
         port.slot = None;
         if let Some(connection) = self.take_connection(slot) {
             debug!(peer = %connection.peer, reason = down.reason, "session ended by the engine");
-            connection.link.close(transport);
+            connection.socket.close(transport);
         }
     }
 
@@ -242,7 +242,7 @@ impl Core {
             _ => self.day,
         };
         let session = day.map_or(SessionId::BLANK, |day| day.session);
-        connection.link.accept(session, next, &mut self.peers, transport);
+        connection.socket.accept(session, next, &mut self.peers, transport);
         connection.session.accept(self.now);
         self.counters.logins += 1;
         if self.log_limits.sessions.has_room(self.now) {
@@ -294,13 +294,16 @@ impl Core {
         if !connection.is_ending {
             return;
         }
-        if !connection.link.is_tcp() {
+        if !connection.socket.is_tcp() {
             // The peer's timer repeats it from now on.
             if !self.peers.has_ended(slot) {
                 self.repeat_end(slot, transport);
             }
-        } else if connection.link.end_of_session(connection.cursor.next, &mut self.peers, transport)
-        {
+        } else if connection.socket.end_of_session(
+            connection.cursor.next,
+            &mut self.peers,
+            transport,
+        ) {
             self.disconnect(slot, DownReason::EndOfSession, transport);
         } else {
             // The connection has no room for the packet now.
@@ -315,7 +318,7 @@ impl Core {
         if self.now.since(since) >= END_TIME {
             self.disconnect(slot, DownReason::EndOfSession, transport);
         } else {
-            connection.link.end_of_session(connection.cursor.next, &mut self.peers, transport);
+            connection.socket.end_of_session(connection.cursor.next, &mut self.peers, transport);
         }
     }
 
@@ -327,7 +330,7 @@ impl Core {
             return;
         }
         if connection.cursor.is_live {
-            connection.link.end_of_session(connection.cursor.next, &mut self.peers, transport);
+            connection.socket.end_of_session(connection.cursor.next, &mut self.peers, transport);
         }
         self.disconnect(slot, DownReason::EndOfSession, transport);
     }

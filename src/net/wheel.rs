@@ -12,13 +12,13 @@ use rialto_protocol::types::Nanos;
 pub struct Wheel {
     /// The first slot in each bucket's list.
     heads: Vec<u32>,
-    links: Vec<Link>,
+    timers: Vec<Timer>,
     /// The last tick whose timers were all returned.
     cursor: u64,
 }
 
 #[derive(Clone, Copy, Debug)]
-struct Link {
+struct Timer {
     /// The tick at which the timer is due; [`UNARMED`] if there is none.
     tick: u64,
     previous: u32,
@@ -37,7 +37,7 @@ const fn bucket(tick: u64) -> usize {
     (tick % TURN) as usize
 }
 
-impl Link {
+impl Timer {
     const UNARMED: Self = Self { tick: UNARMED, previous: NONE, next: NONE };
 }
 
@@ -47,46 +47,46 @@ impl Wheel {
     pub fn new(slots: usize, now: Nanos) -> Self {
         Self {
             heads: vec![NONE; bucket(TURN - 1) + 1],
-            links: vec![Link::UNARMED; slots],
+            timers: vec![Timer::UNARMED; slots],
             cursor: now.0 / TICK.0,
         }
     }
 
     /// Makes room for at least `slots` timers.
     pub fn grow(&mut self, slots: usize) {
-        self.links.resize(self.links.len().max(slots), Link::UNARMED);
+        self.timers.resize(self.timers.len().max(slots), Timer::UNARMED);
     }
 
     /// Makes sure that `slot`'s timer is due at `deadline`, rounded up to a tick, or earlier.
     pub fn arm(&mut self, slot: u32, deadline: Nanos) {
         let tick = deadline.0.div_ceil(TICK.0).clamp(self.cursor + 1, self.cursor + TURN - 1);
-        if self.links[slot as usize].tick <= tick {
+        if self.timers[slot as usize].tick <= tick {
             return;
         }
         self.cancel(slot);
         let head = &mut self.heads[bucket(tick)];
         let next = *head;
         *head = slot;
-        self.links[slot as usize] = Link { tick, previous: NONE, next };
+        self.timers[slot as usize] = Timer { tick, previous: NONE, next };
         if next != NONE {
-            self.links[next as usize].previous = slot;
+            self.timers[next as usize].previous = slot;
         }
     }
 
     /// Removes `slot`'s timer.
     pub(crate) fn cancel(&mut self, slot: u32) {
-        let Link { tick, previous, next } = self.links[slot as usize];
+        let Timer { tick, previous, next } = self.timers[slot as usize];
         if tick == UNARMED {
             return;
         }
         match previous {
             NONE => self.heads[bucket(tick)] = next,
-            _ => self.links[previous as usize].next = next,
+            _ => self.timers[previous as usize].next = next,
         }
         if next != NONE {
-            self.links[next as usize].previous = previous;
+            self.timers[next as usize].previous = previous;
         }
-        self.links[slot as usize].tick = UNARMED;
+        self.timers[slot as usize].tick = UNARMED;
     }
 
     /// The next slot whose timer is due at `now`. The timer is removed. Call this until it returns

@@ -42,8 +42,8 @@ pub use cluster::{
     Role, answering_host, before_repair, forget_lone_founding, founds, has_unfinished_market,
     setting_names, start_up,
 };
-pub use cluster::{Link, LinkCounters};
 pub use error::NodeError;
+pub use cluster::{LinkCounters, PeerTransport};
 pub use monitoring::health::{check_file_system, checks};
 pub use monitoring::host::{HostCheck, HostChecks};
 use periodic::PeriodicWork;
@@ -106,7 +106,7 @@ pub struct Start {
     /// Options of a benchmark.
     pub bench: Option<Bench>,
     /// The transport to the other nodes, if it is not the configured one.
-    pub link: Option<Box<dyn Link>>,
+    pub transport: Option<Box<dyn PeerTransport>>,
 }
 
 /// Options of a benchmark. Without them, none of its code runs in the node.
@@ -126,7 +126,7 @@ impl fmt::Debug for Start {
             .field("shadow", &self.shadow.is_some())
             .field("host", &self.host)
             .field("bench", &self.bench)
-            .field("link", &self.link.is_some())
+            .field("transport", &self.transport.is_some())
             .finish()
     }
 }

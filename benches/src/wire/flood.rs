@@ -25,7 +25,7 @@ use super::flood_generator::FLOODING;
 use super::flood_ring::Cost;
 use super::inside::{END_MAX, Run};
 use super::place::ORDER_ENTRY_PORT;
-use super::{Cores, Link, Place, cores, in_lab};
+use super::{Cores, Medium, Place, cores, in_lab};
 use crate::error::BenchError;
 use crate::harness::Common;
 use crate::harness::durability::Durability;
@@ -110,7 +110,7 @@ pub(crate) fn run(args: &Args) -> Result<Outcome, BenchError> {
     let Args { rounds, cores, .. } = *args;
     let host = Host::probe(&[cores.node, cores.client])?;
     let place = Place::in_lab(&args.device, cores, args.durability);
-    let mut run = Run::new(&place, Link::Dpdk, 2 * rounds, scratch, "flood")?;
+    let mut run = Run::new(&place, Medium::Dpdk, 2 * rounds, scratch, "flood")?;
     eprintln!("bench: frames through a ring");
     let costs = through_ring(args, &mut run)?;
 

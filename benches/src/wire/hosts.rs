@@ -13,7 +13,7 @@ use serde_json::{Value, json};
 
 use super::client::print;
 use super::remote::{Job, Remote};
-use super::{Cores, Link, Place, directories, in_lab};
+use super::{Cores, Medium, Place, directories, in_lab};
 use crate::error::BenchError;
 use crate::harness::Common;
 use crate::harness::host::Host;
@@ -55,8 +55,8 @@ impl Hosts {
     pub(super) fn run(
         &self,
         options: &Common,
-        (place, backends): (Place, &[Link]),
-        measure: impl FnOnce(&Place, &[Link], &Path) -> Result<Outcome, BenchError>,
+        (place, backends): (Place, &[Medium]),
+        measure: impl FnOnce(&Place, &[Medium], &Path) -> Result<Outcome, BenchError>,
     ) -> Result<Outcome, BenchError> {
         let (Some(remote), Some(node), Some(brokers)) =
             (&self.remote, self.address, self.remote_address)
@@ -108,9 +108,9 @@ impl Hosts {
 }
 
 /// The backend for a card of DPDK, or without one.
-fn backend(card: Option<&str>) -> Result<Link, BenchError> {
+fn backend(card: Option<&str>) -> Result<Medium, BenchError> {
     let name = if card.is_some() { "dpdk" } else { "kernel" };
-    let found = Link::ALL.into_iter().find(|link| link.name() == name);
+    let found = Medium::ALL.into_iter().find(|link| link.name() == name);
     found.ok_or_else(|| BenchError::Hosts("this build has no DPDK: name no card".to_owned()))
 }
 

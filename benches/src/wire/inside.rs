@@ -20,7 +20,7 @@ use super::breakdown;
 use super::client::{Measured, port_name};
 use super::remote::Job;
 use super::step::{Feed, SETTLE};
-use super::{Link, Place, logs};
+use super::{Medium, Place, logs};
 use crate::error::BenchError;
 use crate::harness::programs::{last_line, result, this, this_beyond_the_wire, tied};
 
@@ -50,7 +50,7 @@ const BREAKDOWN_ORDERS: u32 = 2_000;
 /// A node and its client.
 pub(super) struct Run<'a> {
     place: &'a Place,
-    backend: Link,
+    backend: Medium,
     sessions: u32,
     dir: PathBuf,
     logs: PathBuf,
@@ -64,7 +64,7 @@ impl<'a> Run<'a> {
     /// Writes the files of the node.
     pub(super) fn new(
         place: &'a Place,
-        backend: Link,
+        backend: Medium,
         sessions: u32,
         scratch: &Path,
         name: &str,
@@ -262,11 +262,11 @@ impl<'a> Run<'a> {
 const HUGE_PAGES: &str =
     "eal_args = [\"--no-pci\", \"--no-telemetry\", \"--in-memory\", \"-m\", \"128\"]\n";
 
-fn node_toml(place: &Place, backend: Link, sessions: u32, dir: &Path, logs: &Path) -> String {
+fn node_toml(place: &Place, backend: Medium, sessions: u32, dir: &Path, logs: &Path) -> String {
     let device = toml::Value::from(place.node_device(backend));
     let memory = if place.hugepages { HUGE_PAGES } else { "" };
     let dpdk = format!("[dpdk]\ndevice = {device}\n{memory}");
-    let dpdk = if backend == Link::Kernel { "" } else { &dpdk };
+    let dpdk = if backend == Medium::Kernel { "" } else { &dpdk };
     let core = place.cores.node;
     let ports = sessions + GREEDY;
     let connections = ports + u32::from(ECHOES_MAX);
@@ -277,7 +277,7 @@ fn node_toml(place: &Place, backend: Link, sessions: u32, dir: &Path, logs: &Pat
         more_logs: &format!("durability = \"{}\"\n", place.durability),
         control: &dir.join("control"),
         more_control: "",
-        backend: if backend == Link::Kernel { BackendArg::Kernel } else { BackendArg::Dpdk },
+        backend: if backend == Medium::Kernel { BackendArg::Kernel } else { BackendArg::Dpdk },
         listen: &place.listen().to_string(),
         allow: &place.allowed(),
         more_order_entry: &format!(
@@ -327,7 +327,7 @@ mod tests {
         let cores = Cores { node: 3, client: 2 };
         let place =
             Place { hugepages: true, ..Place::in_lab("net_null0", cores, Durability::Memory) };
-        for (backend, sessions) in Link::ALL.into_iter().zip([1, 1_000, 10_000]) {
+        for (backend, sessions) in Medium::ALL.into_iter().zip([1, 1_000, 10_000]) {
             let [dir, logs] = ["/var/x", "/dev/shm/x"].map(Path::new);
             let text = node_toml(&place, backend, sessions, dir, logs);
             let config = Config::parse(Path::new("node.toml"), &text).unwrap();

@@ -10,7 +10,7 @@ use serde_json::json;
 
 use super::inside::Run;
 use super::loss_client::{Measured, RATE};
-use super::{Link, Place};
+use super::{Medium, Place};
 use crate::error::BenchError;
 use crate::harness::figures::{Figure, Figures, each, hundredths};
 use crate::harness::outcome::Outcome;
@@ -28,7 +28,7 @@ const KEYS: [(&str, &str); 4] = [
 /// Measures those of `backends` that use the lab's wire, while it loses `percent` of the segments.
 pub(super) fn run(
     place: &Place,
-    backends: &[Link],
+    backends: &[Medium],
     percent: u8,
     (rounds, samples): (u32, u32),
     scratch: &Path,
@@ -88,7 +88,7 @@ fn row(name: &str, cells: impl IntoIterator<Item = String>) -> String {
 
 fn measure(
     place: &Place,
-    backend: Link,
+    backend: Medium,
     (rounds, samples): (u32, u32),
     scratch: &Path,
 ) -> Result<Measured, BenchError> {

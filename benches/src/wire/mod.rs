@@ -88,8 +88,8 @@ pub(crate) struct Args {
     samples: u32,
     /// The connections to measure: a DPDK port on a veth pair, the kernel's sockets on the same
     /// pair, or shared memory between two DPDK ports (memif).
-    #[arg(long, value_enum, value_delimiter = ',', default_values_t = Link::ALL, conflicts_with = "remote")]
-    backends: Vec<Link>,
+    #[arg(long, value_enum, value_delimiter = ',', default_values_t = Medium::ALL, conflicts_with = "remote")]
+    backends: Vec<Medium>,
     /// The device of the DPDK port.
     #[arg(long, default_value = "net_af_packet0,iface=rialto0", conflicts_with = "remote")]
     device: String,
@@ -128,7 +128,7 @@ fn cores(text: &str) -> Result<Cores, String> {
 
 /// How the client is connected to the node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]
-enum Link {
+enum Medium {
     /// A DPDK port on a veth pair.
     #[cfg(feature = "dpdk")]
     Dpdk,
@@ -139,7 +139,7 @@ enum Link {
     Memif,
 }
 
-impl Link {
+impl Medium {
     #[cfg(feature = "dpdk")]
     const ALL: [Self; 3] = [Self::Dpdk, Self::Kernel, Self::Memif];
     #[cfg(not(feature = "dpdk"))]
@@ -179,14 +179,14 @@ pub(crate) fn run(args: &Args) -> Result<Outcome, BenchError> {
 /// Measures `each` rounds and samples over one backend.
 fn measure(
     place: &Place,
-    backend: Link,
+    backend: Medium,
     each: (u32, u32),
     scratch: &Path,
 ) -> Result<Backend, BenchError> {
     let measured = Run::new(place, backend, 1, scratch, "figures")?.measure(each, &[])?;
     let mut once = Run::new(place, backend, 1, scratch, "breakdown")?;
     let steps = once.breakdown()?;
-    let service = once.config.service().filter(|_| backend != Link::Kernel);
+    let service = once.config.service().filter(|_| backend != Medium::Kernel);
     let pmd = service.map(|service| service.dpdk.driver().to_owned());
     Ok(Backend::new(backend.name(), pmd, &measured, steps))
 }

@@ -5,7 +5,7 @@ use std::net::{Ipv4Addr, SocketAddrV4};
 use rialto_lab::network::{self, BROKERS_ADDRESS, NODE_ADDRESS, NODE_INTERFACE, NODE_PREFIX};
 
 use super::remote::Remote;
-use super::{Cores, Link};
+use super::{Cores, Medium};
 use crate::error::BenchError;
 use crate::harness::durability::Durability;
 use crate::harness::host::Host;
@@ -56,17 +56,17 @@ impl Place {
     }
 
     /// The node's DPDK device.
-    pub(super) fn node_device(&self, backend: Link) -> String {
+    pub(super) fn node_device(&self, backend: Medium) -> String {
         memif(backend, "server").unwrap_or_else(|| self.device.clone())
     }
 
     /// The client's DPDK device; none if it uses the kernel's sockets.
-    pub(super) fn client_device(&self, backend: Link) -> Option<String> {
+    pub(super) fn client_device(&self, backend: Medium) -> Option<String> {
         memif(backend, "client").or_else(|| self.remote_device.clone())
     }
 
     /// The node's device, for a result.
-    pub(super) fn device_name(&self, backend: Link) -> &str {
+    pub(super) fn device_name(&self, backend: Medium) -> &str {
         match backend.name() {
             "memif" => "net_memif",
             "kernel" if self.remote.is_none() => NODE_INTERFACE,
@@ -77,10 +77,10 @@ impl Place {
     /// Runs `work` while the kernel of the lab has the node's address, if `backend` needs that.
     pub(super) fn with_address<R>(
         &self,
-        backend: Link,
+        backend: Medium,
         work: impl FnOnce() -> Result<R, BenchError>,
     ) -> Result<R, BenchError> {
-        if backend != Link::Kernel || self.remote.is_some() {
+        if backend != Medium::Kernel || self.remote.is_some() {
             return work();
         }
         network::give_address()?;
@@ -91,6 +91,6 @@ impl Place {
 }
 
 /// The device of one end of the shared memory, if the backend uses it.
-fn memif(backend: Link, role: &str) -> Option<String> {
+fn memif(backend: Medium, role: &str) -> Option<String> {
     (backend.name() == "memif").then(|| format!("net_memif0,role={role},socket=rialto-bench"))
 }

@@ -16,7 +16,7 @@ use super::inside::Run;
 use super::place::Place;
 use super::report::Backend;
 use super::step::Step;
-use super::{Cores, Link, cores};
+use super::{Cores, Medium, cores};
 use crate::error::BenchError;
 use crate::harness::Common;
 use crate::harness::durability::Durability;
@@ -60,8 +60,8 @@ pub(crate) struct Args {
     batch: u32,
     /// How the brokers are connected: over a veth pair (dpdk or kernel), or over shared memory
     /// between two DPDK ports (memif). With memif, there is no subscriber of the feed.
-    #[arg(long, value_enum, default_value = Link::ALL[0].name(), conflicts_with = "remote")]
-    backend: Link,
+    #[arg(long, value_enum, default_value = Medium::ALL[0].name(), conflicts_with = "remote")]
+    backend: Medium,
     /// The device of the DPDK port.
     #[arg(
         long,
@@ -109,7 +109,12 @@ pub(crate) fn run(args: &Args) -> Result<Outcome, BenchError> {
 }
 
 /// Measures the echo, and then all rates.
-fn sweep(args: &Args, place: &Place, backend: Link, scratch: &Path) -> Result<Outcome, BenchError> {
+fn sweep(
+    args: &Args,
+    place: &Place,
+    backend: Medium,
+    scratch: &Path,
+) -> Result<Outcome, BenchError> {
     let Args { ref options, sessions, step_seconds, seconds, .. } = *args;
     let host = place.host()?;
     let measured = Run::new(place, backend, 1, scratch, "echo")?.measure(ECHOES, &[])?;

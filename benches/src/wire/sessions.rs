@@ -13,7 +13,7 @@ use super::breakdown::gateway;
 use super::inside::{ECHOES_MAX, Run};
 use super::races::{RACE, Races};
 use super::report::Backend;
-use super::{Cores, Link, Place, cores, in_lab};
+use super::{Cores, Medium, Place, cores, in_lab};
 use crate::error::BenchError;
 use crate::harness::Common;
 use crate::harness::durability::Durability;
@@ -50,8 +50,8 @@ pub(crate) struct Args {
     /// (memif). With memif, the node's core does no work for the client's kernel. But the memif
     /// client polls all connections at each step, so its orders are slow, and 10,000 sessions are
     /// too many.
-    #[arg(long, value_enum, default_value = Link::ALL[0].name())]
-    backend: Link,
+    #[arg(long, value_enum, default_value = Medium::ALL[0].name())]
+    backend: Medium,
     /// The device of the DPDK port.
     #[arg(long, default_value = "net_af_packet0,iface=rialto0,framecnt=8192")]
     device: String,
@@ -81,7 +81,7 @@ pub(crate) fn run(args: &Args) -> Result<Outcome, BenchError> {
     let most = options.at_most(u32::MAX, 1_000);
     let host = Host::probe(&[cores.node, cores.client])?;
     let place = Place::in_lab(&device, cores, durability);
-    let kernel = backend == Link::Kernel;
+    let kernel = backend == Medium::Kernel;
     if kernel {
         network::give_address()?;
     }

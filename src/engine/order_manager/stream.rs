@@ -16,7 +16,7 @@ pub(crate) struct Stream {
 
 /// The place of an event in a stream.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Link {
+pub(crate) struct StreamPlace {
     /// The event's number in the stream.
     pub(crate) sequence: u32,
     /// The distance in lines to the stream's previous event; 0 if there is none or it is too far.
@@ -31,13 +31,13 @@ impl Stream {
 
     /// Adds an event at `position`.
     #[inline(always)]
-    pub(crate) fn extend(&mut self, position: Position) -> Link {
+    pub(crate) fn extend(&mut self, position: Position) -> StreamPlace {
         let lines = (position.0 - { self.position }.0) / LINE_BYTES as u64;
         let distance =
             if self.sequence == 0 { 0 } else { u32::try_from(lines).unwrap_or_default() };
         self.sequence = self.sequence.checked_add(1).expect("a stream is closed before its end");
         self.position = position;
-        Link { sequence: self.sequence, distance }
+        StreamPlace { sequence: self.sequence, distance }
     }
 }
 
@@ -48,15 +48,15 @@ mod tests {
     #[test]
     fn a_distance_beyond_32_bits_is_zero() {
         let mut stream = Stream::default();
-        assert_eq!(stream.extend(Position(128)), Link { sequence: 1, distance: 0 });
-        assert_eq!(stream.extend(Position(256)), Link { sequence: 2, distance: 2 });
+        assert_eq!(stream.extend(Position(128)), StreamPlace { sequence: 1, distance: 0 });
+        assert_eq!(stream.extend(Position(256)), StreamPlace { sequence: 2, distance: 2 });
         assert_eq!(
             stream.extend(Position(256 + 64 * u64::from(u32::MAX))),
-            Link { sequence: 3, distance: u32::MAX }
+            StreamPlace { sequence: 3, distance: u32::MAX }
         );
         assert_eq!(
             stream.extend(Position(512 + 128 * u64::from(u32::MAX))),
-            Link { sequence: 4, distance: 0 }
+            StreamPlace { sequence: 4, distance: 0 }
         );
     }
 }

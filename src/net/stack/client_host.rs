@@ -14,7 +14,7 @@ use smoltcp::socket::tcp::{Socket, SocketBuffer};
 use smoltcp::wire::IpAddress;
 
 use super::clock::{ACK_DELAY, real_time, smoltcp_time};
-use super::link::{Link, Unanswered};
+use super::phy_adapter::{PhyAdapter, Unanswered};
 use super::{new_interface, send_arp};
 use crate::arp::{ArpPacket, Neighbours};
 use crate::device::{Device, FrameBurst};
@@ -234,8 +234,8 @@ impl<D: Device> ClientHost<D> {
         let state = &mut self.connections[connection.0];
         let now = smoltcp_time(self.now);
         if self.device.room() > 0 {
-            let mut link = Link::with(&mut self.device, sender, packet);
-            self.interface.poll_ingress_single(now, &mut link, &mut state.sockets);
+            let mut adapter = PhyAdapter::with(&mut self.device, sender, packet);
+            self.interface.poll_ingress_single(now, &mut adapter, &mut state.sockets);
         } else {
             // The server may empty our transmit ring only after we have emptied its own.
             self.interface.poll_ingress_single(now, &mut Unanswered(packet), &mut state.sockets);
@@ -250,9 +250,13 @@ impl<D: Device> ClientHost<D> {
     /// Answers a ping, and resets a connection that this host does not have.
     fn take_stray_packet(&mut self, sender: MacAddress, packet: &[u8]) {
         if self.device.room() > 0 {
-            let mut link = Link::with(&mut self.device, sender, packet);
+            let mut adapter = PhyAdapter::with(&mut self.device, sender, packet);
             let mut no_sockets = SocketSet::new(Vec::new());
-            self.interface.poll_ingress_single(smoltcp_time(self.now), &mut link, &mut no_sockets);
+            self.interface.poll_ingress_single(
+                smoltcp_time(self.now),
+                &mut adapter,
+                &mut no_sockets,
+            );
         }
     }
 
@@ -317,10 +321,10 @@ impl<D: Device> ClientHost<D> {
     fn send_segments(&mut self, connection: ClientConnection, server: MacAddress) {
         let state = &mut self.connections[connection.0];
         let now = smoltcp_time(self.now);
-        let mut link = Link::to(&mut self.device, server);
+        let mut adapter = PhyAdapter::to(&mut self.device, server);
         let mut due = self.interface.poll_at(now, &state.sockets);
         while due.is_some_and(|due| due <= now) {
-            let sent = self.interface.poll_egress(now, &mut link, &mut state.sockets);
+            let sent = self.interface.poll_egress(now, &mut adapter, &mut state.sockets);
             due = self.interface.poll_at(now, &state.sockets);
             if sent == PollResult::None {
                 break;

@@ -11,7 +11,7 @@ use smoltcp::wire::IpListenEndpoint;
 
 use super::clock::smoltcp_time;
 use super::connection::Phase;
-use super::link::Link;
+use super::phy_adapter::PhyAdapter;
 use super::{HALF_OPEN, HALF_OPEN_MAX, Stack, new_interface, send_arp};
 use crate::arp::{ArpOperation, ArpPacket};
 use crate::device::{Checksum, Device, FrameBurst, RX_BURST_MAX};
@@ -393,9 +393,9 @@ impl<D: Device> Stack<D> {
         connection.listen(local, peer, from);
         connection.recovery.reset(SynOptions::of(packet, self.tcp_mtu));
         connection.deadline = now.after(HALF_OPEN);
-        let mut link = Link::with(&mut self.device, from, packet);
+        let mut adapter = PhyAdapter::with(&mut self.device, from, packet);
         let time = connection.recovery.smoltcp_time(now);
-        interface.poll_ingress_single(time, &mut link, &mut connection.sockets);
+        interface.poll_ingress_single(time, &mut adapter, &mut connection.sockets);
 
         if connection.socket().remote_endpoint().is_none() {
             // smoltcp refused the segment, for example because of a wrong checksum.
@@ -433,10 +433,10 @@ impl<D: Device> Stack<D> {
     /// Lets smoltcp answer a packet without a connection: with a reset, or with an echo reply.
     #[cold]
     fn answer(&mut self, to: MacAddress, packet: &[u8]) {
-        let mut link = Link::with(&mut self.device, to, packet);
+        let mut adapter = PhyAdapter::with(&mut self.device, to, packet);
         self.interface.poll_ingress_single(
             smoltcp_time(self.clock.now()),
-            &mut link,
+            &mut adapter,
             &mut self.no_sockets,
         );
     }

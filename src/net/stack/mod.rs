@@ -11,7 +11,7 @@
 //!    connection, `segments` passes it to smoltcp, and the new bytes are reported as an arrival.
 //! 2. The gateway reads the bytes with [`Transport::received`], and queues its answers with
 //!    [`Transport::send`], which marks the connection as dirty.
-//! 3. [`Transport::flush`] lets each dirty connection send. `egress` gives them turns, `link` puts
+//! 3. [`Transport::flush`] lets each dirty connection send. `egress` gives them turns, `phy_adapter` puts
 //!    smoltcp's segments into frames, and the device is flushed once at the end.
 
 mod client_host;
@@ -27,9 +27,9 @@ mod feed_group;
 #[cfg(test)]
 mod fuzz;
 mod ingress;
-mod link;
 mod neighbours;
 mod options;
+mod phy_adapter;
 mod presence;
 mod recovery;
 mod segments;
@@ -63,9 +63,9 @@ use self::egress::ProbeTimer;
 use self::feed::Feed;
 use self::feed_group::FeedGroup;
 pub use self::feed_group::FeedGroupCounters;
-use self::link::Link;
 use self::neighbours::Following;
 pub use self::options::{FeedGroupOptions, FeedOptions, StackOptions};
+use self::phy_adapter::PhyAdapter;
 use self::presence::{Announcing, LinkEpochs};
 use super::access::AccessList;
 use super::arp::{ArpPacket, Neighbours};
@@ -512,8 +512,8 @@ fn new_interface<D: Device>(
 ) -> Interface {
     let mut config = Config::new(HardwareAddress::Ip);
     config.random_seed = seed;
-    let mut link = Link::to(device, MacAddress::default()).limited(mtu);
-    let mut interface = Interface::new(config, &mut link, smoltcp_time(now));
+    let mut adapter = PhyAdapter::to(device, MacAddress::default()).limited(mtu);
+    let mut interface = Interface::new(config, &mut adapter, smoltcp_time(now));
     interface.update_ip_addrs(|addresses| {
         let address = IpCidr::new(network.address().into(), network.prefix());
         addresses.push(address).expect("smoltcp has room for an address");

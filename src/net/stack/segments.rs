@@ -18,7 +18,7 @@ use smoltcp::socket::tcp::State;
 
 use super::Stack;
 use super::connection::Phase;
-use super::link::{Link, Unanswered};
+use super::phy_adapter::{PhyAdapter, Unanswered};
 use super::recovery::Retransmit;
 use crate::device::Device;
 use crate::ethernet::MacAddress;
@@ -28,10 +28,10 @@ impl<D: Device> Stack<D> {
     /// Passes a packet to smoltcp, which may answer it.
     pub(super) fn pass_to_smoltcp(&mut self, slot: u32, packet: &[u8]) {
         let connection = &mut self.connections[slot as usize];
-        let mut link = Link::with(&mut self.device, connection.neighbour, packet)
+        let mut adapter = PhyAdapter::with(&mut self.device, connection.neighbour, packet)
             .noting(&mut connection.progress);
         let time = connection.recovery.smoltcp_time(self.clock.now());
-        self.interface.poll_ingress_single(time, &mut link, &mut connection.sockets);
+        self.interface.poll_ingress_single(time, &mut adapter, &mut connection.sockets);
     }
 
     /// Passes `packet` with the peer's `segment` to smoltcp, and learns from it about the path.
@@ -96,14 +96,15 @@ impl<D: Device> Stack<D> {
         let connection = &mut self.connections[slot as usize];
         let time = connection.recovery.smoltcp_time(now);
         let before = connection.progress;
-        let mut link =
-            Link::to(&mut self.device, connection.neighbour).noting(&mut connection.progress);
-        if self.interface.poll_egress(time, &mut link, &mut connection.sockets) == PollResult::None
+        let mut adapter =
+            PhyAdapter::to(&mut self.device, connection.neighbour).noting(&mut connection.progress);
+        if self.interface.poll_egress(time, &mut adapter, &mut connection.sockets)
+            == PollResult::None
         {
             return false;
         }
 
-        // The link has noted the segment's sequence numbers, which show what kind it was.
+        // The adapter has noted the segment's sequence numbers, which show what kind it was.
         let progress = &connection.progress;
         let recovery = &mut connection.recovery;
         let repeats = progress.repeats_since(&before);

@@ -24,7 +24,7 @@ use super::images::NodeImages;
 use super::installing::{has_received_image, install, remove_taken};
 use super::peers::{PeerCounters, Peers};
 use super::replica::Logged;
-use super::{ClusterMember, ConsensusNode, KeptControl, Role, link};
+use super::{ClusterMember, ConsensusNode, KeptControl, Role, transport};
 use crate::administration::exchange;
 use crate::startup::boot::{
     Booted, SequencingMode, books_to, check_place, first_commands, first_durability, landmarks,
@@ -162,9 +162,9 @@ pub(crate) fn boot(
     let after_loss = commands_after_loss(config, &was, &engine, now)?;
     let control = SharedControl::new(file);
     let commands_reader = commands.reader();
-    let link = match start.link {
-        Some(link) => link,
-        None => link::open(config, cluster, Some(&mut counters))?,
+    let transport = match start.transport {
+        Some(transport) => transport,
+        None => transport::open(config, cluster, Some(&mut counters))?,
     };
     let settings = Settings { durability, ..settings(config, cluster, id, cluster_key.clone()) };
     let moment = Moment { monotonic: steady_time(), wall: real_time() };
@@ -196,7 +196,7 @@ pub(crate) fn boot(
     Ok(Booted {
         sequencing: SequencingMode::Replicated(Box::new(ClusterMember {
             node,
-            link,
+            transport,
             prefaults_heap: config.prefaults(),
             role,
             requests: Queue::default(),
@@ -321,7 +321,7 @@ fn settings(config: &Config, cluster: &config::Cluster, id: NodeId, key: Cluster
         id,
         voters: cluster.hosts(true),
         learners: cluster.hosts(false),
-        payload: link::payload_mode(config, cluster),
+        payload: transport::payload_mode(config, cluster),
         durability: config.logs().durability,
         campaigns: cluster.failover == Failover::Automatic,
         observes: config.service().is_none(),

@@ -20,7 +20,7 @@ use tracing::{info, warn};
 
 use super::identity::{Evidence, incarnation_of};
 use super::images::remove;
-use super::link;
+use super::transport;
 use crate::startup::locks::open_control;
 use crate::{NodeError, has_begun};
 
@@ -105,7 +105,7 @@ pub fn founds(config: &Config, new_incarnation: bool) -> Result<bool, NodeError>
     } else {
         load_or_create_cluster_key(key_file)?
     };
-    let mut link = link::open(config, cluster, None)?;
+    let mut transport = transport::open(config, cluster, None)?;
     // Twice the longest election timeout.
     let elections = Duration::from_nanos(4 * cluster.tick.0 * cluster.election_ticks as u64);
     let elections = u32::try_from(elections.as_millis() / ROUND.as_millis()).expect("minutes");
@@ -113,7 +113,7 @@ pub fn founds(config: &Config, new_incarnation: bool) -> Result<bool, NodeError>
     let mut heard = Heard::default();
     loop {
         let codec = Codec::new(cluster.number, &key);
-        if let Some(member) = ask(cluster, id, &codec, &mut serials, &mut *link, &mut heard)? {
+        if let Some(member) = ask(cluster, id, &codec, &mut serials, &mut *transport, &mut heard)? {
             info!(member, "the cluster exists: joining it, without the market file");
             return Ok(false);
         }
@@ -157,12 +157,12 @@ pub fn answering_host(config: &Config, key: &ClusterKey) -> Result<Option<u32>, 
     let by_the_clock = u32::try_from(real_time().second()).unwrap_or(u32::MAX);
     let incarnation = known.map_or(by_the_clock, |known| known.incarnation);
     let id = NodeId { host: config.node().id, incarnation };
-    let mut link = link::open(config, cluster, None)?;
+    let mut transport = transport::open(config, cluster, None)?;
     let codec = Codec::new(cluster.number, key);
     let mut serials = Serials::new(real_time());
     let mut heard = Heard::default();
     while heard.rounds < ROUNDS_MAX {
-        if let Some(host) = ask(cluster, id, &codec, &mut serials, &mut *link, &mut heard)? {
+        if let Some(host) = ask(cluster, id, &codec, &mut serials, &mut *transport, &mut heard)? {
             return Ok(Some(host));
         }
     }
@@ -211,7 +211,7 @@ fn ask(
     id: NodeId,
     codec: &Codec,
     serials: &mut Serials,
-    link: &mut dyn link::Link,
+    transport: &mut dyn transport::PeerTransport,
     heard: &mut Heard,
 ) -> Result<Option<u32>, NodeError> {
     heard.rounds += 1;
@@ -225,12 +225,12 @@ fn ask(
             ask_at += ASK_INTERVAL;
             codec.encode(&question, serials.take(), &mut message);
             for peer in cluster.peers.iter().filter(|peer| peer.host != id.host) {
-                link.send(peer.host, &message);
+                transport.send(peer.host, &message);
             }
         }
         thread::sleep(POLL_INTERVAL);
-        link.do_work().map_err(NodeError::Asking)?;
-        while link.receive(&mut message) {
+        transport.do_work().map_err(NodeError::Asking)?;
+        while transport.receive(&mut message) {
             let decoded = codec.decode(&message);
             if decoded == Err(CodecError::Mac) && Codec::seems_of_a_member(&message) {
                 heard.unreadable = Some(round);

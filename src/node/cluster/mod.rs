@@ -11,7 +11,6 @@ mod heap;
 mod identity;
 mod images;
 mod installing;
-mod link;
 mod peers;
 #[cfg(feature = "dpdk")]
 mod port;
@@ -19,6 +18,7 @@ mod replica;
 mod requests;
 mod role;
 mod settings;
+mod transport;
 
 pub use address_check::AddressCheck;
 pub(super) use boot::boot;
@@ -26,8 +26,6 @@ pub use found_or_join::{answering_host, forget_lone_founding, founds, has_unfini
 pub(crate) use identity::renounced;
 pub use identity::{Evidence, Found, LogEnd, before_repair, start_up};
 pub(crate) use installing::has_received_image;
-pub(crate) use link::open as open_link;
-pub use link::{Link, LinkCounters};
 #[cfg(test)]
 pub(super) use peers::PeerCounters;
 pub use peers::Peers;
@@ -42,6 +40,8 @@ pub use role::Role;
 pub use settings::setting_names;
 pub(crate) use settings::{ACCESS_FILE_BIT, SharedSettings};
 use tracing::warn;
+pub(crate) use transport::open as open_transport;
+pub use transport::{LinkCounters, PeerTransport};
 
 use crate::storage::durable::SharedControl;
 

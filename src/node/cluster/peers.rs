@@ -10,7 +10,7 @@ use rialto_protocol::types::Nanos;
 use rialto_runtime::counters::{CounterBlock, counter_set};
 use tracing::{error, info, warn};
 
-use super::Link;
+use super::PeerTransport;
 use super::settings::{ACCESS_FILE_BIT, SharedSettings, setting_names};
 use crate::administration::exchange::KnownIdentity;
 use crate::monitoring::health::SharedFitness;
@@ -131,7 +131,7 @@ impl Peers {
     pub(super) fn refresh(
         &mut self,
         node: &mut Node<impl FrameLog, impl Control>,
-        link: &mut dyn Link,
+        transport: &mut dyn PeerTransport,
         now: Moment,
     ) {
         self.update_consensus(node, now.monotonic);
@@ -144,7 +144,7 @@ impl Peers {
                 "packets of full size do not reach this host, so smaller ones are sent from now \
                  on: repair the MTU of that path, or lower cluster.mtu"
             );
-            link.use_small_packets();
+            transport.use_small_packets();
             last.small_packets_for = seen.narrow_host.into();
         }
         let refuses_jump = node.refuses_jump(now);

@@ -42,7 +42,7 @@ use super::address_check::AddressCheck;
 use super::heap::HeapReserve;
 use super::peers::Peers;
 use super::requests::{Context, Pending, SURVEY_INTERVAL};
-use super::{KeptControl, Link, ReplicaLog, Role};
+use super::{KeptControl, PeerTransport, ReplicaLog, Role};
 
 /// Longest time in which a leader without new commands proposes nothing. Each of its frames makes
 /// the others confirm that it leads; each confirmation lets it keep the service address for three
@@ -61,7 +61,7 @@ pub struct ClusterMember<L: FrameLog = CommandLog, C = KeptControl> {
     /// Consensus over the command log.
     pub node: Node<L, C>,
     /// The transport to the other nodes.
-    pub link: Box<dyn Link>,
+    pub transport: Box<dyn PeerTransport>,
     /// Whether the replica grows its thread's heap in advance, for the buffers of consensus.
     pub prefaults_heap: bool,
     /// Tells the stages whether the node leads.
@@ -104,15 +104,15 @@ pub struct ReplicaParts<L: FrameLog, C> {
     pub progress: Arc<Progress>,
     /// The block for the replica's counters.
     pub published: CounterBlock,
-    /// The block for the link's counters.
+    /// The block for the transport's counters, `link.*`.
     pub link_published: CounterBlock,
 }
 
 /// The stage that replaces the sequencer in a cluster.
 pub struct Replica<L: FrameLog, C> {
     node: Node<L, C>,
-    link: Box<dyn Link>,
-    /// The last message from the link.
+    transport: Box<dyn PeerTransport>,
+    /// The last message from the transport.
     message: Vec<u8>,
     heap: HeapReserve,
     system_clock: SystemClock,
@@ -161,7 +161,7 @@ impl<L: ReplicaLog, C: Control> Replica<L, C> {
             FirstCommands::new(member.market, member.after_loss, member.node.log());
         Self {
             node: member.node,
-            link: member.link,
+            transport: member.transport,
             message: Vec::new(),
             heap: HeapReserve::new(member.prefaults_heap),
             system_clock: SystemClock::default(),
@@ -214,7 +214,7 @@ impl<L: ReplicaLog, C: Control> Replica<L, C> {
             work += self.propose(now)?;
         }
         // Sends the messages of this cycle before it ends.
-        work += self.link.end_cycle()?;
+        work += self.transport.end_cycle()?;
         if now.monotonic >= self.housekeeping_at {
             self.do_housekeeping(now);
         }
@@ -234,16 +234,16 @@ impl<L: ReplicaLog, C: Control> Replica<L, C> {
 
     /// Gives consensus a burst of messages from the other nodes.
     fn receive_messages(&mut self, now: Moment) -> WorkResult {
-        let mut work = self.link.begin_cycle(now.monotonic)?;
+        let mut work = self.transport.begin_cycle(now.monotonic)?;
         for _ in 0..MESSAGES_PER_CYCLE_MAX {
-            if !self.link.receive(&mut self.message) {
+            if !self.transport.receive(&mut self.message) {
                 return Ok(work);
             }
             self.counters.messages += 1;
             // Heartbeats are no work. After work a thread polls quickly for a while, so an idle
             // one would never rest.
             work += usize::from(!is_periodic(&self.message));
-            self.node.take(now, &self.message, &mut self.link)?;
+            self.node.take(now, &self.message, &mut self.transport)?;
             // The answers need no further message. The other followers' acknowledgments are read
             // in the next cycle, when the answers have left.
             if self.node.has_new_quorum_for_all_frames() {
@@ -268,9 +268,9 @@ impl<L: ReplicaLog, C: Control> Replica<L, C> {
 
     /// Lets consensus answer the messages, run its timers, and commit the frames that a quorum has.
     fn run_consensus(&mut self, now: Moment) -> Result<(), AgentError> {
-        self.node.do_work(now, &mut self.link)?;
+        self.node.do_work(now, &mut self.transport)?;
         for (host, address) in self.node.newcomers() {
-            if let Err(error) = self.link.reach(host, address) {
+            if let Err(error) = self.transport.reach(host, address) {
                 warn!(%error, host, "cannot reach a new host");
             }
         }
@@ -286,7 +286,7 @@ impl<L: ReplicaLog, C: Control> Replica<L, C> {
         let mut context = Context {
             leader: self.leader(now.monotonic),
             node: &mut self.node,
-            link: &mut self.link,
+            transport: &mut self.transport,
             intake: &mut self.intake,
             now,
         };
@@ -315,7 +315,7 @@ impl<L: ReplicaLog, C: Control> Replica<L, C> {
             && now.since(self.surveyed_at) >= SURVEY_INTERVAL
         {
             self.surveyed_at = now;
-            self.node.survey(&mut self.link);
+            self.node.survey(&mut self.transport);
         }
     }
 
@@ -401,7 +401,8 @@ impl<L: ReplicaLog, C: Control> Replica<L, C> {
     fn propose_batch(&mut self, count: usize, now: Moment) -> Result<(), AgentError> {
         assert!((1..=FRAME_COMMANDS_MAX).contains(&count), "a batch fits one frame");
         let count = u16::try_from(count).expect("at most FRAME_COMMANDS_MAX");
-        let proposed = self.node.propose_lines(now, count, self.intake.batch(), &mut self.link)?;
+        let proposed =
+            self.node.propose_lines(now, count, self.intake.batch(), &mut self.transport)?;
         // `may_propose` was true before the batch was gathered, and nothing has changed since.
         let Proposed::Appended { index } = proposed else {
             unreachable!("consensus has refused a batch: {proposed:?}")

@@ -11,7 +11,7 @@ use rialto_control_plane::{Cause, Refusal};
 use rialto_protocol::types::{Nanos, Record as _};
 use rialto_runtime::agent::AgentError;
 
-use super::Link;
+use super::PeerTransport;
 use crate::startup::boot::activation;
 use crate::startup::time_jump::CONFIRM;
 use rialto_sequencer::Intake;
@@ -30,7 +30,7 @@ const COMMIT_TIME: Nanos = Nanos::from_secs(10);
 /// The parts of the replica that requests act on, in one duty cycle.
 pub(super) struct Context<'a, L: FrameLog, C> {
     pub(super) node: &'a mut Node<L, C>,
-    pub(super) link: &'a mut Box<dyn Link>,
+    pub(super) transport: &'a mut Box<dyn PeerTransport>,
     pub(super) intake: &'a mut Intake,
     /// The host that leads: one that this node hears, or its own once it serves.
     pub(super) leader: Option<u32>,
@@ -64,8 +64,8 @@ impl<L: FrameLog, C: Control> Context<'_, L, C> {
         request: Request,
         responder: Responder,
     ) -> Result<Option<Pending>, AgentError> {
-        let Self { node, link, intake, leader, now } = self;
-        let link = &mut **link;
+        let Self { node, transport, intake, leader, now } = self;
+        let transport = &mut **transport;
         let now = *now;
         let wait =
             |awaited, responder| Ok(Some(Pending { awaited, begun: now.monotonic, responder }));
@@ -90,7 +90,7 @@ impl<L: FrameLog, C: Control> Context<'_, L, C> {
                      correct it or, if it is right, {CONFIRM}"
                 )))
             }
-            Request::Promote => match node.campaign(now, link)? {
+            Request::Promote => match node.campaign(now, transport)? {
                 Err(refused) => Err(refusal(refused)),
                 Ok(()) if node.has_vote() => Ok("the node calls an election".to_owned()),
                 Ok(()) => {
@@ -103,12 +103,12 @@ impl<L: FrameLog, C: Control> Context<'_, L, C> {
                 to.map(|to| format!("the node hands over to host {}", to.host))
             }
             Request::Add { host, address, votes } => {
-                let reached = link.reach(host, address).map_err(Refusal::other);
+                let reached = transport.reach(host, address).map_err(Refusal::other);
                 let expected = reached
                     .and_then(|()| node.expect(host, Place { address, votes }).map_err(refusal));
                 expected.map(|()| format!("host {host} will join as soon as its node is started"))
             }
-            Request::Remove { host } => match node.dismiss(now, host, link)? {
+            Request::Remove { host } => match node.dismiss(now, host, transport)? {
                 Ok(()) => return wait(Awaited::Removal(host), responder),
                 Err(refused) => Err(refusal(refused)),
             },
@@ -129,7 +129,7 @@ impl<L: FrameLog, C: Control> Context<'_, L, C> {
                 Ok(String::new())
             }
             Request::Peers => {
-                node.survey(link);
+                node.survey(transport);
                 return wait(Awaited::Peers, responder);
             }
             Request::RecoverQuorum { lost } => {
@@ -169,7 +169,7 @@ impl<L: FrameLog, C: Control> Context<'_, L, C> {
             Awaited::Survey { asked, .. } if waited < SURVEY_TIME => {
                 if now.monotonic.since(*asked) >= SURVEY_INTERVAL {
                     *asked = now.monotonic;
-                    self.node.survey(self.link);
+                    self.node.survey(self.transport);
                 }
                 None
             }

@@ -28,7 +28,7 @@ pub fn exists(name: &str) -> bool {
 
 /// An interface with one of its addresses.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Link {
+pub struct InterfaceAddress {
     /// The name of the interface.
     pub name: String,
     /// The address, if it is one of IPv4.
@@ -44,7 +44,7 @@ pub struct Link {
 ///
 /// # Errors
 /// An error of the operating system.
-pub fn links() -> io::Result<Vec<Link>> {
+pub fn links() -> io::Result<Vec<InterfaceAddress>> {
     let mut first = std::ptr::null_mut();
     // SAFETY: `first` has room for the pointer that the call stores.
     if unsafe { libc::getifaddrs(&raw mut first) } != 0 {
@@ -69,7 +69,7 @@ pub fn links() -> io::Result<Vec<Link>> {
         let bits = mask.map_or(0, |mask| ipv4(mask).to_bits().leading_ones());
         let prefix = u8::try_from(bits).expect("at most 32");
         let is_up = entry.ifa_flags & libc::IFF_RUNNING.cast_unsigned() != 0;
-        links.push(Link { name, address, prefix, is_up });
+        links.push(InterfaceAddress { name, address, prefix, is_up });
         next = entry.ifa_next;
     }
     // SAFETY: the list is from `getifaddrs`, and nothing refers to it any more.
@@ -312,7 +312,7 @@ mod tests {
     #[test]
     fn the_loopback_interface_has_its_address_and_a_link() {
         let address = Some(Ipv4Addr::LOCALHOST);
-        let loopback = Link { name: "lo".into(), address, prefix: 8, is_up: true };
+        let loopback = InterfaceAddress { name: "lo".into(), address, prefix: 8, is_up: true };
         assert!(links().unwrap().contains(&loopback));
     }
 

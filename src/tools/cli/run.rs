@@ -116,7 +116,7 @@ pub fn run(args: Args) -> Result<(), CliError> {
         shadow: start_shadow(&config),
         host: check_host(&config, &path)?,
         bench,
-        link: None,
+        transport: None,
     };
     run_to_end(&config, start, now, ("run", &path), initial.as_ref())
 }

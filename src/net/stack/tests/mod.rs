@@ -63,9 +63,9 @@ struct Clients {
 
 impl Clients {
     fn new(mut device: MemoryDevice, server_mac: MacAddress) -> Self {
-        let mut link = Link::to(&mut device, server_mac);
+        let mut adapter = PhyAdapter::to(&mut device, server_mac);
         let config = Config::new(HardwareAddress::Ip);
-        let mut interface = Interface::new(config, &mut link, instant(Nanos::ZERO));
+        let mut interface = Interface::new(config, &mut adapter, instant(Nanos::ZERO));
         interface.update_ip_addrs(|addresses| {
             addresses.push(IpCidr::new(THEIRS.into(), 24)).unwrap();
         });
@@ -84,13 +84,17 @@ impl Clients {
             while let Some(frame) = burst.next_frame() {
                 let (header, packet) = EthernetHeader::parse(frame).unwrap();
                 if header.ether_type == ETHER_TYPE_IPV4 && header.destination == self.device.mac() {
-                    let mut link = Link::with(&mut self.device, self.server_mac, packet);
-                    self.interface.poll_ingress_single(instant(now), &mut link, &mut self.sockets);
+                    let mut adapter = PhyAdapter::with(&mut self.device, self.server_mac, packet);
+                    self.interface.poll_ingress_single(
+                        instant(now),
+                        &mut adapter,
+                        &mut self.sockets,
+                    );
                 }
             }
         }
-        let mut link = Link::to(&mut self.device, self.server_mac);
-        while self.interface.poll_egress(instant(now), &mut link, &mut self.sockets)
+        let mut adapter = PhyAdapter::to(&mut self.device, self.server_mac);
+        while self.interface.poll_egress(instant(now), &mut adapter, &mut self.sockets)
             != PollResult::None
         {}
         self.device.flush();

@@ -87,7 +87,7 @@ impl<L: ReplicaLog, C: Control> Replica<L, C> {
         if self.leads() {
             self.progress.quorum_heard.set(self.node.quorum_heard_at(now.monotonic).0);
         }
-        self.peers.refresh(&mut self.node, &mut *self.link, now);
+        self.peers.refresh(&mut self.node, &mut *self.transport, now);
         self.check_caught_up(now.monotonic);
         self.publish_counters(now.monotonic);
     }
@@ -170,6 +170,6 @@ impl<L: ReplicaLog, C: Control> Replica<L, C> {
             ..self.counters
         };
         self.published.publish_now(&self.counters);
-        self.link_published.publish_now(&self.link.moved());
+        self.link_published.publish_now(&self.transport.moved());
     }
 }

@@ -64,7 +64,7 @@ impl<L: ReplicaLog, C: Control> Replica<L, C> {
     pub(super) fn update_leadership(&mut self, now: Moment) -> Result<(), AgentError> {
         // A stage that has stalled gives up the term.
         if self.leads() && self.role.is_given_up(self.leadership.term()) && self.node.is_leader() {
-            self.node.resign(now, &mut self.link)?;
+            self.node.resign(now, &mut self.transport)?;
         }
         let members = self.node.members();
         self.role.set_sole_voter(!members.is_joint() && members.voters == [self.node.id()]);

@@ -21,11 +21,11 @@ use tracing::warn;
 use super::blocks::read_stored_block;
 use super::repair::{Repairer, other_hosts, store_before_repair};
 use super::{BlockRelay, RECORD, block_channel, log_unrepaired};
-use crate::cluster::{LogEnd, before_repair, open_link};
+use crate::cluster::{LogEnd, before_repair, open_transport};
 use crate::startup::boot::landmarks;
 use crate::startup::locks::open_control;
 use crate::storage::durable::SharedControl;
-use crate::{Link, NodeError};
+use crate::{NodeError, PeerTransport};
 
 const SURVEY_INTERVAL: Duration = Duration::from_millis(100);
 const POLL_INTERVAL: Duration = Duration::from_millis(1);
@@ -51,7 +51,8 @@ fn repair(
     let Some(&control) = file.state() else { return Ok(false) };
     let snapshot = landmarks(&Snapshots::new(&config.snapshots().directory))?;
     let codec = Codec::new(cluster.number, &load_cluster_key(&config.control().cluster_key_file)?);
-    let (mut link, (client, relay)) = (open_link(config, cluster, None)?, block_channel());
+    let (mut transport, (client, relay)) =
+        (open_transport(config, cluster, None)?, block_channel());
     let id = NodeId { host: control.node, incarnation: control.incarnation };
     let hosts: Vec<_> =
         cluster.peers.iter().map(|it| it.host).filter(|it| *it != id.host).collect();
@@ -93,7 +94,7 @@ fn repair(
     };
     thread::scope(|scope| {
         let work = scope.spawn(|| reports.iter().filter_map(examine).count() > 0);
-        carry(&relay, (&mut *link, &codec), (id, &hosts), serve, || work.is_finished())?;
+        carry(&relay, (&mut *transport, &codec), (id, &hosts), serve, || work.is_finished())?;
         Ok(work.join().unwrap_or(false))
     })
 }
@@ -108,7 +109,7 @@ fn names(error: &NodeError, report: &Report) -> bool {
 /// request must name its receiver's incarnation.
 fn carry(
     relay: &BlockRelay,
-    (link, codec): (&mut dyn Link, &Codec),
+    (transport, codec): (&mut dyn PeerTransport, &Codec),
     (id, hosts): (NodeId, &[u32]),
     serve: impl Fn(NodeId, LogBlock) -> Option<Vec<u8>>,
     is_done: impl Fn() -> bool,
@@ -125,7 +126,7 @@ fn carry(
             codec.encode(&survey, serials.take(), &mut outgoing);
             let unknown = hosts.iter().filter(|host| !nodes.contains_key(*host));
             for host in unknown {
-                link.send(*host, &outgoing);
+                transport.send(*host, &outgoing);
             }
         }
         if let Some((host, block)) = relay.wanted()
@@ -133,10 +134,10 @@ fn carry(
         {
             let request = Packet { from: id, to: Some(to), body: block.body(None) };
             codec.encode(&request, serials.take(), &mut outgoing);
-            link.send(host, &outgoing);
+            transport.send(host, &outgoing);
         }
-        link.do_work().map_err(NodeError::Stage)?;
-        while link.receive(&mut message) {
+        transport.do_work().map_err(NodeError::Stage)?;
+        while transport.receive(&mut message) {
             let Ok(Packet { from, body, .. }) = codec.decode(&message) else { continue };
             nodes.insert(from.host, from);
             serials.follow_hello(&body);
@@ -149,7 +150,7 @@ fn carry(
                     let bytes = serve(from, block).unwrap_or_default();
                     let part = Packet { from: id, to: Some(from), body: block.body(Some(&bytes)) };
                     codec.encode(&part, serials.take(), &mut outgoing);
-                    link.send(from.host, &outgoing);
+                    transport.send(from.host, &outgoing);
                 }
                 _ => {}
             }

@@ -203,7 +203,10 @@ fn nodes_change_to_small_packets_only_if_a_path_drops_large_ones() {
         world.network.mtu = mtu;
         assert_eq!(after(&mut world, 6), leader);
         for host in &world.hosts {
-            assert_eq!(host.process.as_ref().unwrap().link.queues().has_small_packets, expected);
+            assert_eq!(
+                host.process.as_ref().unwrap().transport.queues().has_small_packets,
+                expected
+            );
             assert_eq!(host.node().unwrap().overview(world.now).narrow_host, 0);
         }
     }

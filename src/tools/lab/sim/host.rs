@@ -8,16 +8,16 @@ use rialto_runtime::ring::Producer;
 use super::disk::{ControlFile, Fuse, SimLog};
 use super::images::SimImages;
 use super::machine::{Machine, MachineState};
-use super::network::SimLink;
+use super::network::SimTransport;
 use super::promises::Vote;
 
 pub(super) type SimNode = Node<SimLog, ControlFile>;
 
-/// A running node: the real replica, and the other ends of its link and its rings.
+/// A running node: the real replica, and the other ends of its transport and its rings.
 #[derive(Debug)]
 pub(super) struct Process {
     pub(super) replica: Replica<SimLog, ControlFile>,
-    pub(super) link: SimLink,
+    pub(super) transport: SimTransport,
     pub(super) commands: Producer,
     pub(super) samples: Producer,
     /// The last term in which the brokers have logged in here.

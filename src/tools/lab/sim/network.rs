@@ -6,7 +6,7 @@ use std::net::SocketAddrV4;
 use std::sync::{Arc, Mutex, MutexGuard};
 
 use rialto_consensus::Transport;
-use rialto_node::{Link, NodeError};
+use rialto_node::{NodeError, PeerTransport};
 use rialto_protocol::types::Nanos;
 use rialto_runtime::rng::Rng;
 use rialto_runtime::sync::lock;
@@ -113,7 +113,7 @@ impl Network {
 
 /// A node's end of the network. The simulation keeps a clone.
 #[derive(Clone, Debug, Default)]
-pub(super) struct SimLink(Arc<Mutex<Queues>>);
+pub(super) struct SimTransport(Arc<Mutex<Queues>>);
 
 #[derive(Debug, Default)]
 pub(super) struct Queues {
@@ -123,13 +123,13 @@ pub(super) struct Queues {
     pub(super) has_small_packets: bool,
 }
 
-impl SimLink {
+impl SimTransport {
     pub(super) fn queues(&self) -> MutexGuard<'_, Queues> {
         lock(&self.0)
     }
 }
 
-impl Transport for SimLink {
+impl Transport for SimTransport {
     fn send(&mut self, host: u32, message: &[u8]) {
         self.queues().sent.push((Some(host), message.to_vec()));
     }
@@ -139,7 +139,7 @@ impl Transport for SimLink {
     }
 }
 
-impl Link for SimLink {
+impl PeerTransport for SimTransport {
     fn receive(&mut self, message: &mut Vec<u8>) -> bool {
         self.queues().received.pop_front().map(|next| *message = next).is_some()
     }

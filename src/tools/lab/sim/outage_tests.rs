@@ -70,7 +70,7 @@ fn a_founder_that_loses_its_lead_writes_the_rest_of_its_market_and_no_row_in_hal
     }
     assert!(written(&world) < 7_000);
     let (now, process) = (world.moment(1), world.host_mut(1).process.as_mut().unwrap());
-    process.replica.node_mut().resign(now, &mut process.link).unwrap();
+    process.replica.node_mut().resign(now, &mut process.transport).unwrap();
 
     let (mut read, mut parts, mut whole) = (0, 0, 0);
     for _ in 0..5_000 {

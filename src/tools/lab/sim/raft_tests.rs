@@ -11,7 +11,7 @@ use zerocopy::IntoBytes as _;
 use super::disk::SimLog;
 use super::host::SimNode;
 use super::images::SimImages;
-use super::network::SimLink;
+use super::network::SimTransport;
 use super::*;
 
 const KEY: ClusterKey = ClusterKey::new([3; ClusterKey::BYTES]);
@@ -75,7 +75,7 @@ fn messages_from_or_to_earlier_incarnations_are_dropped() {
     // Only a committed change replaces an incarnation.
     let mut members = Members::first(&[1, 2, 3], &[]);
     members.voters[0] = first.next();
-    let (mut node, mut out) = (member_of(2, members, Durability::Memory), SimLink::default());
+    let (mut node, mut out) = (member_of(2, members, Durability::Memory), SimTransport::default());
     node.receive(NOW, &heartbeat(first.next(), here, 0), &mut out).unwrap();
     assert_eq!((node.leader(), node.counters().stale_incarnation), (Some(first.next()), 0));
     node.receive(NOW, &heartbeat(first, here, 0), &mut out).unwrap();
@@ -85,7 +85,7 @@ fn messages_from_or_to_earlier_incarnations_are_dropped() {
 
 #[test]
 fn a_node_that_lacks_a_committed_frame_gives_up_its_incarnation() {
-    let (mut node, mut out) = (second_of_three(), SimLink::default());
+    let (mut node, mut out) = (second_of_three(), SimTransport::default());
     let lost = heartbeat(NodeId::first(1), NodeId::first(2), 10);
     let failure = node.receive(NOW, &lost, &mut out).unwrap_err();
     assert!(matches!(failure, NodeFailure::Moved { index: 0 }), "{failure}");
@@ -94,10 +94,10 @@ fn a_node_that_lacks_a_committed_frame_gives_up_its_incarnation() {
 
 #[test]
 fn a_single_voter_leads_again_only_once_its_log_is_durable() {
-    let (mut node, mut out) = (node_of(1, &[1], Durability::Disk), SimLink::default());
+    let (mut node, mut out) = (node_of(1, &[1], Durability::Disk), SimTransport::default());
     let tick = Timing::default().tick;
     let mut now = NOW;
-    let mut passes = |node: &mut SimNode, out: &mut SimLink, ticks: usize, is_fast: bool| {
+    let mut passes = |node: &mut SimNode, out: &mut SimTransport, ticks: usize, is_fast: bool| {
         for _ in 0..ticks {
             let monotonic = now.monotonic.after(tick);
             now = Moment { monotonic, wall: monotonic };
@@ -147,7 +147,7 @@ fn node(world: &mut World, host: u32) -> &mut SimNode {
 #[test]
 fn a_node_without_a_vote_does_not_campaign() {
     for voters in [&[][..], &[1]] {
-        let (mut node, mut out) = (node_of(2, voters, Durability::Memory), SimLink::default());
+        let (mut node, mut out) = (node_of(2, voters, Durability::Memory), SimTransport::default());
         node.campaign(NOW, &mut out).unwrap().unwrap();
         assert_eq!((node.term(), out.queues().sent.len()), (0, 0));
     }
@@ -163,7 +163,7 @@ fn a_vote_is_saved_before_it_is_sent() {
     codec.encode(&Packet { from, to: Some(to), body: Body::Raft(request) }, 1, &mut bytes);
     for (writes, expected) in [(1, (0, false)), (2, (from.raft(), false)), (0, (from.raft(), true))]
     {
-        let (mut node, mut out) = (second_of_three(), SimLink::default());
+        let (mut node, mut out) = (second_of_three(), SimTransport::default());
         node.log().fuse.set(writes);
         assert_eq!(node.receive(NOW, &bytes, &mut out).is_ok(), writes == 0);
         let is_vote =
@@ -242,7 +242,7 @@ fn a_former_leader_is_elected_again_after_its_log_retired_frames_that_raft_had_n
 
 #[test]
 fn a_jump_beyond_the_limit_waits_for_a_confirmation_of_that_time() {
-    let (mut node, mut out) = (node_of(1, &[1], Durability::Memory), SimLink::default());
+    let (mut node, mut out) = (node_of(1, &[1], Durability::Memory), SimTransport::default());
     let day = |days: u64| Nanos::from_secs(days * 86_400);
     for (confirmed, leads) in [(Nanos::ZERO, false), (day(300), false), (day(100), true)] {
         node.set_jump_limit(JumpLimit { longest: Some(day(4)), confirmed });
@@ -254,7 +254,7 @@ fn a_jump_beyond_the_limit_waits_for_a_confirmation_of_that_time() {
 #[test]
 fn changes_that_are_applied_again_may_pass_through_a_membership_without_voters() {
     let [one, two] = [1, 2].map(NodeId::first);
-    let (mut node, mut out) = (node_of(3, &[2], Durability::Memory), SimLink::default());
+    let (mut node, mut out) = (node_of(3, &[2], Durability::Memory), SimTransport::default());
     let (codec, mut chain, mut bytes) = (Codec::new(1, &KEY), *node.log().chain(), Vec::new());
     let mut serials = Serials::new(NOW.wall);
     for (index, change) in

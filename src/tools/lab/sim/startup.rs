@@ -22,7 +22,7 @@ use super::disk::{ControlFile, SimLog};
 use super::host::{Host, Loss, Process};
 use super::images::{Image, SimImages};
 use super::machine::{Machine, market};
-use super::network::SimLink;
+use super::network::SimTransport;
 use super::world::{IMAGE_FRAMES, World};
 
 const RING_LINES: usize = 1_024;
@@ -154,12 +154,12 @@ impl World {
         let node = node.expect("settings that raft takes");
         let [(commands, input), (samples, hashes)] =
             [(); 2].map(|()| ring(RING_LINES, RECORD_LINES_MAX));
-        let link = SimLink::default();
+        let transport = SimTransport::default();
         let market =
             if host == 1 { [market(), target.large_market.clone()].concat() } else { Vec::new() };
         let member = ClusterMember {
             node,
-            link: Box::new(link.clone()),
+            transport: Box::new(transport.clone()),
             prefaults_heap: false,
             role: Role::default(),
             requests: Queue::default(),
@@ -185,7 +185,7 @@ impl World {
         });
         Process {
             replica,
-            link,
+            transport,
             commands,
             samples,
             login_term: 0,

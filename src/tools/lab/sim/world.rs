@@ -270,7 +270,7 @@ impl World {
     /// Gives a node a message: alone, or in a burst with those that follow soon.
     fn deliver(&mut self, host: u32, message: &[u8]) {
         let Some(process) = &self.host(host).process else { return };
-        process.link.queues().received.push_back(message.to_vec());
+        process.transport.queues().received.push_back(message.to_vec());
         if self.rng.permille(500) {
             return self.cycle(host);
         }
@@ -319,8 +319,10 @@ impl World {
         let Some(process) = &mut self.hosts[host as usize - 1].process else { return };
         process.replica.find_address(is_taken);
         let result = process.replica.cycle(now);
-        let mut sent = std::mem::take(&mut process.link.queues().sent);
-        if let Some(mtu) = self.network.mtu.filter(|_| !process.link.queues().has_small_packets) {
+        let mut sent = std::mem::take(&mut process.transport.queues().sent);
+        if let Some(mtu) =
+            self.network.mtu.filter(|_| !process.transport.queues().has_small_packets)
+        {
             sent.retain(|(_, message)| message.len() <= mtu);
         }
         let node = process.replica.node();

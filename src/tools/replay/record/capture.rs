@@ -17,7 +17,7 @@ const VLAN_TAGS: [[u8; 2]; 2] = [[0x81, 0x00], [0x88, 0xA8]];
 const UDP: u8 = 17;
 
 #[derive(Clone, Copy)]
-enum Link {
+enum LinkType {
     Ethernet,
     /// IPv4 follows a header of this many bytes.
     Fixed(usize),
@@ -26,7 +26,7 @@ enum Link {
 pub(super) struct Capture {
     bytes: Bytes,
     number: fn([u8; 4]) -> u32,
-    link: Link,
+    link_type: LinkType,
     order: FeedOrder,
     frame: Vec<u8>,
     /// The rest of the last datagram; `None` is a gap.
@@ -45,17 +45,17 @@ impl Capture {
         read_exact(&mut bytes, header.as_flattened_mut())?;
         let is_little = MAGICS.contains(&u32::from_le_bytes(header[0]));
         let number = if is_little { u32::from_le_bytes } else { u32::from_be_bytes };
-        let link = match number(header[5]) & 0xFFFF {
-            1 => Link::Ethernet,
+        let link_type = match number(header[5]) & 0xFFFF {
+            1 => LinkType::Ethernet,
             // BSD loopback, raw IP, and both cooked headers of `tcpdump -i any`.
-            0 => Link::Fixed(4),
-            101 | 228 => Link::Fixed(0),
-            113 => Link::Fixed(16),
-            276 => Link::Fixed(20),
+            0 => LinkType::Fixed(4),
+            101 | 228 => LinkType::Fixed(0),
+            113 => LinkType::Fixed(16),
+            276 => LinkType::Fixed(20),
             other => return Err(format!("has the link type {other}; capture Ethernet")),
         };
         let (frame, waiting, message) = Default::default();
-        Ok(Self { bytes, number, link, order: FeedOrder::new(false), frame, waiting, message })
+        Ok(Self { bytes, number, link_type, order: FeedOrder::new(false), frame, waiting, message })
     }
 
     fn read_frame(&mut self) -> Result<(), String> {
@@ -67,7 +67,9 @@ impl Capture {
         }
         self.frame.resize(length, 0);
         read_exact(&mut self.bytes, &mut self.frame)?;
-        let Some((payload, length)) = udp_payload(self.link, &self.frame) else { return Ok(()) };
+        let Some((payload, length)) = udp_payload(self.link_type, &self.frame) else {
+            return Ok(());
+        };
         let payload = payload.get(..length).ok_or("a datagram is cut off; capture with -s 0")?;
         let first = self.order.session();
         self.order.take(payload, |item| match item {
@@ -85,10 +87,10 @@ impl Capture {
 }
 
 /// The captured part of a frame's UDP payload, and the payload's whole length.
-fn udp_payload(link: Link, frame: &[u8]) -> Option<(&[u8], usize)> {
-    let packet = match link {
-        Link::Fixed(header) => frame.get(header..)?,
-        Link::Ethernet => {
+fn udp_payload(link_type: LinkType, frame: &[u8]) -> Option<(&[u8], usize)> {
+    let packet = match link_type {
+        LinkType::Fixed(header) => frame.get(header..)?,
+        LinkType::Ethernet => {
             let mut rest = frame.get(12..)?;
             while VLAN_TAGS.contains(rest.first_chunk()?) {
                 rest = rest.get(4..)?;

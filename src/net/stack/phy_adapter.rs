@@ -14,7 +14,7 @@ use crate::ipv4::{Ipv4Header, PROTOCOL_TCP, checksum, sum};
 use crate::tcp::Progress;
 
 /// Gives smoltcp access to a device for one call.
-pub(super) struct Link<'a, D> {
+pub(super) struct PhyAdapter<'a, D> {
     device: &'a mut D,
     packet: Option<&'a [u8]>,
     neighbour: MacAddress,
@@ -23,7 +23,7 @@ pub(super) struct Link<'a, D> {
     mtu: usize,
 }
 
-impl<'a, D: Device> Link<'a, D> {
+impl<'a, D: Device> PhyAdapter<'a, D> {
     /// For sending to `neighbour`.
     pub(super) fn to(device: &'a mut D, neighbour: MacAddress) -> Self {
         Self { device, packet: None, neighbour, progress: None, mtu: usize::MAX }
@@ -50,7 +50,7 @@ impl<'a, D: Device> Link<'a, D> {
     }
 }
 
-impl<D: Device> phy::Device for Link<'_, D> {
+impl<D: Device> phy::Device for PhyAdapter<'_, D> {
     type RxToken<'t>
         = Received<'t>
     where

@@ -45,7 +45,7 @@ counter_set! {
 }
 
 /// Sends and receives the messages between nodes.
-pub trait Link: Transport + Send {
+pub trait PeerTransport: Transport + Send {
     /// Moves messages between this process and the network, for transports that need it. Called at
     /// the beginning and at the end of a duty cycle.
     ///
@@ -55,12 +55,12 @@ pub trait Link: Transport + Send {
         Ok(0)
     }
 
-    /// The call of [`Link::do_work`] at the beginning of a duty cycle, at the steady time `now`.
+    /// The call of [`PeerTransport::do_work`] at the beginning of a duty cycle, at the steady time `now`.
     fn begin_cycle(&mut self, _now: Nanos) -> WorkResult {
         self.do_work()
     }
 
-    /// The call of [`Link::do_work`] at the end of a duty cycle.
+    /// The call of [`PeerTransport::do_work`] at the end of a duty cycle.
     fn end_cycle(&mut self) -> WorkResult {
         self.do_work()
     }
@@ -84,7 +84,7 @@ pub trait Link: Transport + Send {
     }
 }
 
-impl<W: Wire + Send> Link for UdpTransport<W> {
+impl<W: Wire + Send> PeerTransport for UdpTransport<W> {
     fn use_small_packets(&mut self) {
         Self::use_small_packets(self);
     }
@@ -127,7 +127,7 @@ impl<W: Wire + Send> Link for UdpTransport<W> {
 }
 
 #[cfg(feature = "aeron")]
-impl Link for AeronTransport {
+impl PeerTransport for AeronTransport {
     fn use_small_packets(&mut self) {
         if let Err(error) = Self::use_small_packets(self) {
             tracing::warn!(%error, "cannot change to smaller packets");
@@ -175,55 +175,55 @@ fn keep(received: Option<(u32, &[u8])>, message: &mut Vec<u8>) -> bool {
 
 /// A transport in `cluster.network`, which is told the members' addresses of new hosts.
 struct InNetwork {
-    link: Box<dyn Link>,
+    transport: Box<dyn PeerTransport>,
     path: Replication,
 }
 
 impl Transport for InNetwork {
     fn send(&mut self, host: u32, message: &[u8]) {
-        self.link.send(host, message);
+        self.transport.send(host, message);
     }
 
     fn publish(&mut self, message: &[u8]) {
-        self.link.publish(message);
+        self.transport.publish(message);
     }
 
     fn flush(&mut self) {
-        self.link.flush();
+        self.transport.flush();
     }
 
     fn has_unread(&mut self) -> bool {
-        self.link.has_unread()
+        self.transport.has_unread()
     }
 }
 
-impl Link for InNetwork {
+impl PeerTransport for InNetwork {
     fn use_small_packets(&mut self) {
-        self.link.use_small_packets();
+        self.transport.use_small_packets();
     }
 
     fn do_work(&mut self) -> WorkResult {
-        self.link.do_work()
+        self.transport.do_work()
     }
 
     fn begin_cycle(&mut self, now: Nanos) -> WorkResult {
-        self.link.begin_cycle(now)
+        self.transport.begin_cycle(now)
     }
 
     fn end_cycle(&mut self) -> WorkResult {
-        self.link.end_cycle()
+        self.transport.end_cycle()
     }
 
     fn receive(&mut self, message: &mut Vec<u8>) -> bool {
-        self.link.receive(message)
+        self.transport.receive(message)
     }
 
     fn reach(&mut self, host: u32, address: SocketAddrV4) -> Result<(), NodeError> {
-        self.link.reach(host, self.path.address_of(address))
+        self.transport.reach(host, self.path.address_of(address))
     }
 
     fn moved(&self) -> LinkCounters {
-        self.link.moved()
+        self.transport.moved()
     }
 }
 
@@ -240,7 +240,7 @@ pub(crate) fn open(
     config: &Config,
     cluster: &config::Cluster,
     counters: Option<&mut CounterFile>,
-) -> Result<Box<dyn Link>, NodeError> {
+) -> Result<Box<dyn PeerTransport>, NodeError> {
     crate::FEATURES.check_replication(config, "the configuration".as_ref())?;
     let host = config.node().id;
     let path = config.replication();
@@ -251,7 +251,7 @@ pub(crate) fn open(
     let hosts = UdpConfig { host, bind, peers, mtu: cluster.mtu };
     let published =
         counters.map_or(CounterBlock::none(), |it| it.block("link", BatchCounters::NAMES));
-    let link = match &cluster.transport {
+    let transport = match &cluster.transport {
         ClusterTransport::Udp => over_udp(config, &hosts, published)?,
         #[cfg(feature = "aeron")]
         ClusterTransport::Aeron(aeron) => over_aeron(config, cluster, aeron, hosts)?,
@@ -260,14 +260,18 @@ pub(crate) fn open(
             unreachable!("the features were checked")
         }
     };
-    Ok(if path.network.is_some() { Box::new(InNetwork { link, path: path.clone() }) } else { link })
+    Ok(if path.network.is_some() {
+        Box::new(InNetwork { transport, path: path.clone() })
+    } else {
+        transport
+    })
 }
 
 fn over_udp(
     config: &Config,
     hosts: &UdpConfig,
     published: CounterBlock,
-) -> Result<Box<dyn Link>, NodeError> {
+) -> Result<Box<dyn PeerTransport>, NodeError> {
     let path = config.replication();
     #[cfg(feature = "dpdk")]
     if let Some(port) = port::open(config, *hosts.bind.ip())? {
@@ -287,7 +291,7 @@ fn over_aeron(
     cluster: &config::Cluster,
     aeron: &config::Aeron,
     hosts: UdpConfig,
-) -> Result<Box<dyn Link>, NodeError> {
+) -> Result<Box<dyn PeerTransport>, NodeError> {
     let UdpConfig { host, bind, peers, mtu } = hosts;
     let payload = match aeron.payload {
         config::PayloadStream::Multicast { group, interface, ttl } => {

@@ -20,19 +20,19 @@ const TEXT_PACKET_BYTES_MAX: usize = 200;
 
 /// How to reach a participant.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Link {
+pub(super) enum SessionSocket {
     /// A TCP connection.
     Tcp(ConnectionId),
     /// Datagrams to this address. The slot is the same among the peers and the connections.
     Udp { slot: u32, address: SocketAddrV4 },
 }
 
-impl Link {
+impl SessionSocket {
     pub(super) const fn is_tcp(self) -> bool {
         matches!(self, Self::Tcp(_))
     }
 
-    /// The code for this kind of link in `PortUp`.
+    /// The code for this kind of socket in `PortUp`.
     pub(super) fn transport_code(self) -> u8 {
         match self {
             Self::Tcp(_) => b'T',
@@ -137,7 +137,7 @@ impl Link {
         }
     }
 
-    /// Drops the link because this node no longer leads: a TCP connection is reset, a UDP peer gets
+    /// Drops the session because this node no longer leads: a TCP connection is reset, a UDP peer gets
     /// nothing more.
     pub(super) fn abort<T: Transport>(self, transport: &mut T) {
         match self {
