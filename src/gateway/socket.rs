@@ -137,8 +137,8 @@ impl SessionSocket {
         }
     }
 
-    /// Drops the session because this node no longer leads: a TCP connection is reset, a UDP peer gets
-    /// nothing more.
+    /// Drops the session because this node no longer leads: a TCP connection is reset, a UDP peer
+    /// gets nothing more.
     pub(super) fn abort<T: Transport>(self, transport: &mut T) {
         match self {
             Self::Tcp(id) => transport.abort(id),

@@ -110,7 +110,7 @@ impl Hosts {
 /// The backend for a card of DPDK, or without one.
 fn backend(card: Option<&str>) -> Result<Medium, BenchError> {
     let name = if card.is_some() { "dpdk" } else { "kernel" };
-    let found = Medium::ALL.into_iter().find(|link| link.name() == name);
+    let found = Medium::ALL.into_iter().find(|medium| medium.name() == name);
     found.ok_or_else(|| BenchError::Hosts("this build has no DPDK: name no card".to_owned()))
 }
 

@@ -22,7 +22,6 @@ use crate::{NodeId, Transport};
 
 /// Why two nodes cannot be in one cluster.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, thiserror::Error)]
-#[non_exhaustive]
 pub enum Mismatch {
     /// Their exchange ids differ.
     #[error("belongs to another exchange")]

@@ -11,8 +11,9 @@
 //!    connection, `segments` passes it to smoltcp, and the new bytes are reported as an arrival.
 //! 2. The gateway reads the bytes with [`Transport::received`], and queues its answers with
 //!    [`Transport::send`], which marks the connection as dirty.
-//! 3. [`Transport::flush`] lets each dirty connection send. `egress` gives them turns, `phy_adapter` puts
-//!    smoltcp's segments into frames, and the device is flushed once at the end.
+//! 3. [`Transport::flush`] lets each dirty connection send. `egress` gives them turns,
+//!    `phy_adapter` puts smoltcp's segments into frames, and the device is flushed once at the
+//!    end.
 
 mod client_host;
 mod clock;

@@ -88,24 +88,30 @@ impl<L: ReplicaLog, C: Control> Replica<L, C> {
         let current = u32::try_from(self.node.term()).expect("terms count elections");
         let voters = self.node.members().voters.len();
         let missing_voters = self.node.voters_needed().saturating_sub(voters);
-        let follow = |why| Some(Transition { to: Leadership::Follows, why });
-        let lead = |why| Some(Transition { to: Leadership::Leads { term: current }, why });
+        let serving = Leadership::Leads { term: current };
 
-        let led = self.leadership.term();
-        match self.leadership {
-            Leadership::Follows if !self.may_lead(missing_voters, now) => None,
-            Leadership::Follows if missing_voters == 0 => lead("it was elected"),
-            Leadership::Follows => Some(Transition {
-                to: Leadership::Founds { term: current },
-                why: "it was elected, and writes the first commands before other hosts vote",
-            }),
-            _ if current != led => follow("another host has begun an election"),
-            _ if !self.node.is_leader() => {
-                follow("no quorum answered within the election timeout, or it has resigned")
+        if !self.leads() {
+            if !self.may_lead(missing_voters, now) {
+                return None;
             }
-            Leadership::Founds { .. } if missing_voters == 0 => lead("enough voters have joined"),
-            Leadership::Founds { .. } | Leadership::Leads { .. } => None,
+            if missing_voters > 0 {
+                let why = "it was elected, and writes the first commands before other hosts vote";
+                return Some(Transition { to: Leadership::Founds { term: current }, why });
+            }
+            return Some(Transition { to: serving, why: "it was elected" });
         }
+        if current != self.leadership.term() {
+            let why = "another host has begun an election";
+            return Some(Transition { to: Leadership::Follows, why });
+        }
+        if !self.node.is_leader() {
+            let why = "no quorum answered within the election timeout, or it has resigned";
+            return Some(Transition { to: Leadership::Follows, why });
+        }
+        if self.leadership.is_founding() && missing_voters == 0 {
+            return Some(Transition { to: serving, why: "enough voters have joined" });
+        }
+        None
     }
 
     /// Whether the node is elected and may begin its term. Hosts that wait only for their
