@@ -42,8 +42,8 @@ pub use cluster::{
     Role, answering_host, before_repair, forget_lone_founding, founds, has_unfinished_market,
     setting_names, start_up,
 };
-pub use error::NodeError;
 pub use cluster::{LinkCounters, PeerTransport};
+pub use error::NodeError;
 pub use monitoring::health::{check_file_system, checks};
 pub use monitoring::host::{HostCheck, HostChecks};
 use periodic::PeriodicWork;
