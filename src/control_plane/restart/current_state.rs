@@ -15,8 +15,8 @@ use super::resume::newest_of_use;
 /// The engine after the last committed command.
 ///
 /// # Errors
-/// An error of the log, or [`RestartError::CommandsRetired`] if the log lacks its beginning and there
-/// is no usable snapshot.
+/// An error of the log, or [`RestartError::CommandsRetired`] if the log lacks its beginning and
+/// there is no usable snapshot.
 pub fn current_state(config: &Config) -> Result<Engine, RestartError> {
     let commands = Reader::open(&config.logs().commands())?;
     let snapshots = Snapshots::new(&config.snapshots().directory);
