@@ -18,7 +18,7 @@ STRUCTS = {
     "profile.toml": ("src/services/hw/src/profile.rs", "Profile"),
     "sessions.toml": ("src/services/fix/src/settings.rs", "File"),
     "sessions.toml [[session]]": ("src/services/fix/src/settings.rs", "Entry"),
-    "staff.toml": ("src/services/desk/src/staff.rs", "File"),
+    "staff.toml": ("src/services/desk/src/venue/staff_file.rs", "File"),
     "staff.toml [[person]]": ("src/services/desk/src/staff.rs", "Person"),
 }
 

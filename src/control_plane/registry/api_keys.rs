@@ -132,3 +132,27 @@ pub fn inherited_networks(old: &[Row<ApiKey>], may_trade: bool) -> Vec<String> {
     let alike = networks(may_trade);
     if alike.is_empty() { networks(false) } else { alike }.into_iter().cloned().collect()
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_new_key_trades_only_from_where_the_old_ones_could() {
+        let key = |may_trade, networks: &[&str]| ApiKey {
+            networks: networks.iter().map(|&network| network.to_owned()).collect(),
+            ..ApiKey::generate(1001, may_trade).unwrap()
+        };
+        let office = key(true, &["192.0.2.0/24"]);
+        let auditor = key(false, &["198.51.100.0/24"]);
+        let inherited = |old: &[&ApiKey], may_trade| {
+            let rows = old.iter().map(|&key| Row { version: 1, value: key.clone() });
+            inherited_networks(&rows.collect::<Vec<_>>(), may_trade).join(" ")
+        };
+        assert_eq!(inherited(&[&key(true, &[])], true), "");
+        assert_eq!(inherited(&[&office, &auditor], true), "192.0.2.0/24");
+        assert_eq!(inherited(&[&office, &auditor], false), "192.0.2.0/24 198.51.100.0/24");
+        assert_eq!(inherited(&[&key(false, &[]), &office], false), "192.0.2.0/24");
+        assert_eq!(inherited(&[&auditor], true), "198.51.100.0/24");
+    }
+}

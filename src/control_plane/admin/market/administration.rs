@@ -112,16 +112,15 @@ impl Administration {
         self.outcome(Requests::from(request).ask(session, command), request)
     }
 
-    /// As [`Administration::send`], in the name of a person, and in `session` if there is one.
+    /// As [`Administration::send_in`], in the name of a person.
     pub fn send_for(
         &self,
         person: &str,
-        session: Option<SessionClient>,
+        session: &mut SessionClient,
         command: &[Line],
         request: u64,
     ) -> Result<Outcome, AdminError> {
-        let mut session = session.map_or_else(|| self.operator.login(SessionId::BLANK, 0), Ok)?;
-        self.outcome(Requests::from(request).of(person).ask(&mut session, command), request)
+        self.outcome(Requests::from(request).of(person).ask(session, command), request)
     }
 
     fn outcome(

@@ -1,28 +1,25 @@
 //! The audit log: every step of every action, in an append-only SQLite table. The state of an
-//! action is derived from its rows. In a venue the table is an index of the replicated log.
+//! action is derived from its rows. The table is an index of the replicated log.
 
 use std::collections::{BTreeSet, HashSet};
 use std::fs::File;
+use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
 use rialto_protocol::types::AccountStatus;
-use rusqlite::types::FromSqlError;
-use rusqlite::{Connection, OptionalExtension as _, params};
+use rusqlite::{Connection, OptionalExtension as _};
 
 use crate::action::Action;
 use crate::case::{Case, Event, Proposal, apply_row};
 use crate::entry::{Batch, Entry, NO_ACTION};
 use crate::error::DeskError;
-use crate::execute::DESK;
 use crate::onboarding::subject;
 use crate::refusals::Refusals;
-use crate::restore::LogEnd;
-use crate::venue::Index;
+use crate::venue::{Index, Ledger};
 
 /// `event` is one of the names of [`Event`]. `step` counts the commands of an action from 1.
-/// `request` is the command's request number in the node's logs. `log_ends` has a [`LogEnd`] for
-/// each action that a restore can undo or falsify.
+/// `request` is the command's request number in the node's logs.
 pub(crate) const SCHEMA: &str = "
 CREATE TABLE IF NOT EXISTS audit (
     entry INTEGER PRIMARY KEY,
@@ -49,11 +46,6 @@ CREATE TRIGGER IF NOT EXISTS audit_is_not_changed BEFORE UPDATE ON audit
     BEGIN SELECT RAISE(ABORT, 'rows of the audit table are never changed'); END;
 CREATE TRIGGER IF NOT EXISTS audit_is_not_shortened BEFORE DELETE ON audit
     BEGIN SELECT RAISE(ABORT, 'rows of the audit table are never removed'); END;
-CREATE TABLE IF NOT EXISTS log_ends (
-    action INTEGER PRIMARY KEY,
-    cursor TEXT NOT NULL,
-    time INTEGER NOT NULL
-) STRICT;
 ";
 
 /// The most bytes in the text of a refused request.
@@ -66,60 +58,40 @@ const BUSY: Duration = Duration::from_secs(5);
 pub(crate) struct AuditLog {
     pub(crate) connection: Connection,
     pub(crate) path: PathBuf,
-    /// `None` if the table itself is the audit log.
-    pub(crate) index: Option<Index>,
+    pub(crate) index: Index,
+    /// Set for a dry run of the migration: new rows go into the table alone, and not into the log.
+    pub(crate) is_dry_run: bool,
     refusals: Refusals,
     /// Locked, so that only one desk at a time executes actions.
     _lock: Option<File>,
 }
 
 impl AuditLog {
-    pub(crate) fn open(path: &Path) -> Result<Self, DeskError> {
-        let failed = |source| DeskError::File { path: path.to_owned(), source };
-        let mut options = File::options();
-        std::os::unix::fs::OpenOptionsExt::mode(&mut options, 0o600);
-        let lock = options.read(true).append(true).create(true).open(path).map_err(failed)?;
-        if lock.try_lock().is_err() {
-            let why = "another desk uses this database; stop that desk first".to_owned();
-            return Err(DeskError::Content { path: path.to_owned(), why });
-        }
-        let open = || {
-            let connection = Connection::open(path)?;
-            connection.busy_timeout(BUSY)?;
-            // In this mode a reader never blocks the desk.
-            let mode: String =
-                connection
-                    .pragma_update_and_check(None, "journal_mode", "WAL", |row| row.get(0))?;
-            // Each row is durable before its command is sent.
-            connection.pragma_update(None, "synchronous", "EXTRA")?;
-            connection.execute_batch(SCHEMA)?;
-            Ok((connection, mode))
-        };
-        let unfit = |why: &str| DeskError::Content { path: path.to_owned(), why: why.to_owned() };
-        let (connection, mode) =
-            open().map_err(|source: rusqlite::Error| match source.sqlite_error_code() {
-                Some(rusqlite::ErrorCode::DatabaseBusy) => {
-                    unfit("another program has locked this database; close it, and start again")
-                }
-                _ => Self::error(path, source),
-            })?;
-        if mode != "wal" {
-            return Err(unfit("SQLite has no WAL mode here; move the file to a local file system"));
-        }
-        let refusals = Refusals::new(Instant::now());
-        let path = path.to_owned();
-        let audit_log = Self { connection, path, index: None, refusals, _lock: Some(lock) };
+    /// Opens the database of this host's desk. A missing file is created.
+    pub(crate) fn open(path: &Path, ledger: Ledger) -> Result<Self, DeskError> {
+        let lock = lock_database(path)?;
+        let audit_log = Self::new(open_database(path)?, path.to_owned(), ledger, Some(lock))?;
         audit_log.checkpoint();
         Ok(audit_log)
     }
 
-    pub(crate) fn in_memory() -> Result<Self, DeskError> {
+    pub(crate) fn in_memory(ledger: Ledger) -> Result<Self, DeskError> {
         let path = PathBuf::from("the audit in memory");
         let open =
             || Connection::open_in_memory().and_then(|db| db.execute_batch(SCHEMA).map(|()| db));
         let connection = open().map_err(|source| Self::error(&path, source))?;
+        Self::new(connection, path, ledger, None)
+    }
+
+    fn new(
+        connection: Connection,
+        path: PathBuf,
+        ledger: Ledger,
+        lock: Option<File>,
+    ) -> Result<Self, DeskError> {
+        let index = Index::new(&connection, ledger).map_err(|source| Self::error(&path, source))?;
         let refusals = Refusals::new(Instant::now());
-        Ok(Self { connection, path, index: None, refusals, _lock: None })
+        Ok(Self { connection, path, index, is_dry_run: false, refusals, _lock: lock })
     }
 
     /// Moves all rows from the WAL file into the database file, so that a copy of that file alone
@@ -180,9 +152,9 @@ impl AuditLog {
     pub(crate) fn propose(
         &mut self,
         proposal: &Proposal,
-        (person, reason): (&str, &str),
+        person: &str,
+        reason: &str,
         needs_approval: bool,
-        log_end: Option<LogEnd>,
     ) -> Result<u64, DeskError> {
         let subject = proposal.action.subject();
         self.check_unique(&subject)?;
@@ -191,8 +163,6 @@ impl AuditLog {
         let first =
             Entry { subject, data, ..Entry::new((number, Event::Proposed, person), reason) };
         let approval = (!needs_approval).then(|| Entry::new((number, Event::Approved, person), ""));
-        // First, so that no action is without its end. One that a crash leaves is replaced.
-        self.keep_log_end(number, log_end)?;
         self.commit(&Batch { after: 0, entries: [first].into_iter().chain(approval).collect() })?;
         Ok(number)
     }
@@ -200,51 +170,8 @@ impl AuditLog {
     /// The number of the next action.
     pub(crate) fn next_number(&self) -> Result<u64, DeskError> {
         let known = self.numbers("SELECT COALESCE(MAX(action), 0) FROM audit")?;
-        let elsewhere = self.index.as_ref().map_or(Ok(0), |index| index.ledger.last_action())?;
+        let elsewhere = self.index.ledger.last_action()?;
         Ok(known.into_iter().fold(elsewhere, u64::max) + 1)
-    }
-
-    /// Keeps the end of the command log that an action depends on, if it is known.
-    pub(crate) fn keep_log_end(&self, action: u64, end: Option<LogEnd>) -> Result<(), DeskError> {
-        let Some(LogEnd { cursor, time }) = end else { return Ok(()) };
-        let values = params![action.cast_signed(), cursor.to_string(), time.cast_signed()];
-        let sql = "INSERT OR REPLACE INTO log_ends VALUES (?1, ?2, ?3)";
-        self.connection.execute(sql, values).map(drop).map_err(self.failed())
-    }
-
-    /// The log ends of the actions that may have an effect and are not in doubt, oldest action
-    /// first. An action that lacks one, as those of earlier releases do, gets `current`.
-    pub(crate) fn log_ends(&self, current: LogEnd) -> Result<Vec<(u64, LogEnd)>, DeskError> {
-        let query = || {
-            self.connection.execute(
-                "INSERT OR IGNORE INTO log_ends SELECT action, ?1, ?2 FROM audit WHERE event = \
-                 'carried out' OR (event = 'proposed' AND json_extract(data, '$.action.kind') IN \
-                 ('bust', 'correct'))",
-                params![current.cursor.to_string(), current.time.cast_signed()],
-            )?;
-            let mut statement = self.connection.prepare(
-                "SELECT action, cursor, time FROM log_ends e WHERE action IN (SELECT action FROM \
-                 audit) AND NOT EXISTS (SELECT 1 FROM audit \
-                 a WHERE a.action = e.action AND (a.event IN ('declined', 'in doubt') OR (a.event \
-                 = 'failed' AND NOT EXISTS (SELECT 1 FROM audit b WHERE b.action = e.action AND \
-                 b.event = 'carried out')))) ORDER BY action",
-            )?;
-            let ends = statement.query_map([], |row| {
-                let cursor = row.get::<_, String>(1)?.parse();
-                let cursor = cursor.map_err(|why: &str| FromSqlError::Other(why.into()))?;
-                let time = row.get::<_, i64>(2)?.cast_unsigned();
-                Ok((row.get::<_, i64>(0)?.cast_unsigned(), LogEnd { cursor, time }))
-            })?;
-            ends.collect::<Result<_, _>>()
-        };
-        query().map_err(self.failed())
-    }
-
-    /// Records that a restore may have lost these actions.
-    pub(crate) fn doubt(&mut self, actions: &[u64], warning: &str) -> Result<(), DeskError> {
-        actions.iter().try_for_each(|&action| {
-            self.append(&self.case(action)?, (Event::InDoubt, DESK), (0, 0), warning).map(drop)
-        })
     }
 
     /// Checks that no other action has this subject.
@@ -291,14 +218,12 @@ impl AuditLog {
         self.case(case.number)
     }
 
-    /// Adds rows durably: to the venue's log, or else to the table.
+    /// Adds rows durably, through the venue's log.
     pub(crate) fn commit(&mut self, batch: &Batch) -> Result<(), DeskError> {
-        let is_added = if self.index.is_some() {
-            self.publish(batch)?
+        let is_added = if self.is_dry_run {
+            batch.apply(&self.connection).map_err(self.failed())?
         } else {
-            let is_added = batch.apply(&self.connection).map_err(self.failed())?;
-            self.checkpoint();
-            is_added
+            self.publish(batch)?
         };
         let action = batch.action();
         let message = || format!("action {action} was already decided, or has just changed");
@@ -471,5 +396,54 @@ impl AuditLog {
         query().map_err(self.failed())?;
         let case = case.map(|case| Case { rows: count, ..case });
         case.ok_or_else(|| DeskError::Unknown(format!("there is no action {number}")))
+    }
+}
+
+/// Locks the database's file against a second desk. A missing file is created.
+fn lock_database(path: &Path) -> Result<File, DeskError> {
+    let opened = File::options().mode(0o600).read(true).append(true).create(true).open(path);
+    let file = opened.map_err(|source| DeskError::File { path: path.to_owned(), source })?;
+    if file.try_lock().is_err() {
+        let why = "another desk uses this database; stop that desk first".to_owned();
+        return Err(DeskError::Content { path: path.to_owned(), why });
+    }
+    Ok(file)
+}
+
+fn open_database(path: &Path) -> Result<Connection, DeskError> {
+    let unfit = |why: &str| DeskError::Content { path: path.to_owned(), why: why.to_owned() };
+    let failed = |source: rusqlite::Error| match source.sqlite_error_code() {
+        Some(rusqlite::ErrorCode::DatabaseBusy) => {
+            unfit("another program has locked this database; close it, and start again")
+        }
+        _ => AuditLog::error(path, source),
+    };
+    let connection = Connection::open(path).map_err(failed)?;
+    connection.busy_timeout(BUSY).map_err(failed)?;
+    // In this mode a reader never blocks the desk.
+    let mode: String = connection
+        .pragma_update_and_check(None, "journal_mode", "WAL", |row| row.get(0))
+        .map_err(failed)?;
+    if mode != "wal" {
+        return Err(unfit("SQLite has no WAL mode here; move the file to a local file system"));
+    }
+    // Commits are durable, because retention and pruning remove the events that the rows are
+    // derived from.
+    connection.pragma_update(None, "synchronous", "EXTRA").map_err(failed)?;
+    connection.execute_batch(SCHEMA).map_err(failed)?;
+    Ok(connection)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_second_desk_cannot_use_the_database() {
+        let directory = tempfile::tempdir().unwrap();
+        let path = directory.path().join("desk.db");
+        let _first = lock_database(&path).unwrap();
+        let error = lock_database(&path).unwrap_err().to_string();
+        assert!(error.contains("another desk uses this database"), "{error}");
     }
 }

@@ -20,7 +20,7 @@ const RETRY: Duration = Duration::from_secs(2);
 /// Starts the threads.
 pub(crate) fn start(
     desk: &Arc<Desk>,
-    venue: Option<&Venue>,
+    venue: &Venue,
     is_hung_up: Arc<AtomicBool>,
 ) -> io::Result<()> {
     repeat("retry", RETRY, desk, |desk| {
@@ -34,16 +34,15 @@ pub(crate) fn start(
         desk.audit_log().lead()?;
         desk.retry_unfinished(Attempt::FollowUp)
     })?;
-    if let Some(Venue { archive, kept_days, .. }) = venue.cloned() {
-        if let Some((_, copies)) = kept_days {
-            let archive = archive.clone();
-            repeat("copies", RETRY, desk, move |desk| {
-                venue::read_archive(|| venue::removed_days(&archive, &copies), || desk.audit_log())
-            })?;
-        }
-        repeat("archive", RETRY, desk, move |desk| complete_audit(desk, &archive))?;
-        repeat("blocklist", RETRY / 4, desk, copy_blocklist)?;
+    if let Some((_, copies)) = venue.kept_days.clone() {
+        let archive = venue.archive.clone();
+        repeat("copies", RETRY, desk, move |desk| {
+            venue::read_archive(|| venue::removed_days(&archive, &copies), || desk.audit_log())
+        })?;
     }
+    let archive = venue.archive.clone();
+    repeat("archive", RETRY, desk, move |desk| complete_audit(desk, &archive))?;
+    repeat("blocklist", RETRY / 4, desk, copy_blocklist)?;
     repeat("watch", WATCH_INTERVAL, desk, move |desk| {
         // The result is not needed here: the watch learns the pace of the logs.
         desk.stall();
@@ -76,7 +75,7 @@ fn complete_audit(desk: &Desk, archive: &Path) -> Result<(), DeskError> {
 /// Writes the venue's blocklist into the access file of this host.
 fn copy_blocklist(desk: &Desk) -> Result<(), DeskError> {
     let _sending = lock(&desk.sending);
-    let networks = desk.audit_log().ledger().map_or(Ok(Vec::new()), |log| log.blocklist())?;
+    let networks = desk.audit_log().ledger().blocklist()?;
     if networks.is_empty() { Ok(()) } else { blocklist::change(&desk.settings().node, &networks) }
 }
 

@@ -32,7 +32,8 @@ pub(crate) enum Event {
     Read,
     /// The desk refused a request. The row belongs to no action.
     Denied,
-    /// The node's log was restored, and lacks the history that the action depends on.
+    /// The node's log was restored, and lacks the history that the action depends on. Only the
+    /// migrated audit of a separate desk has such rows.
     InDoubt,
     /// An operator added, changed or removed a staff member. The row belongs to no action.
     Staff,

@@ -3,7 +3,7 @@
 use std::env;
 use std::fmt::Write as _;
 use std::io::{self, Write as _};
-use std::net::SocketAddr;
+use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::path::PathBuf;
 use std::time::Duration;
 
@@ -21,7 +21,7 @@ use crate::case::Case;
 use crate::desk::{ActionRequest, ActionResponse, Credential};
 use crate::error::DeskError;
 use crate::onboarding::Applicant;
-use crate::serve::{ADDRESS, Audit, AuditRow, DecisionRequest};
+use crate::serve::{Audit, AuditRow, DecisionRequest};
 use crate::venue;
 
 /// The desk's address and the caller's credentials.
@@ -46,6 +46,8 @@ pub(crate) struct Client {
     json: bool,
 }
 
+/// The address of the desk, for a caller who cannot read the node's configuration.
+const DEFAULT_ADDRESS: SocketAddr = SocketAddr::new(IpAddr::V4(Ipv4Addr::LOCALHOST), 8_090);
 /// The environment variable with a staff member's secret.
 const SECRET: &str = "RIALTO_DESK_SECRET";
 /// Longer than the desk's own timeout for the node.
@@ -109,13 +111,13 @@ impl Client {
             }
             Query::Actions { all } => {
                 let list: Vec<Case> = self.get(if *all { "actions" } else { "actions/waiting" })?;
-                // A desk of an earlier release has no warnings.
-                let warnings = (!self.json).then(|| self.get::<Vec<String>>("warnings").ok());
+                let warnings: Vec<String> =
+                    if self.json { Vec::new() } else { self.get("warnings")? };
                 self.print(&list, |text| {
                     for item in &list {
                         case(text, item);
                     }
-                    for warning in warnings.iter().flatten().flatten() {
+                    for warning in &warnings {
                         let _infallible = writeln!(text, "WARNING: {}", escape(warning));
                     }
                 })
@@ -214,7 +216,7 @@ impl Client {
         };
         let venue = config.as_ref().and_then(Config::venue);
         let venue = venue.filter(|venue| venue.runs(Program::Desk));
-        Ok(venue.map_or(ADDRESS, |venue| venue.leader(Endpoint::Desk).into()))
+        Ok(venue.map_or(DEFAULT_ADDRESS, |venue| venue.leader(Endpoint::Desk).into()))
     }
 
     fn send<T: DeserializeOwned>(
@@ -373,7 +375,7 @@ fn escape(text: &str) -> String {
 }
 
 /// A time in milliseconds since 1970, in UTC.
-pub(crate) fn timestamp(time: u64) -> String {
+fn timestamp(time: u64) -> String {
     let second = time / 1_000;
     let date = Date::of(Nanos(time.saturating_mul(1_000_000)));
     let [hour, minute, second] = [second / 3_600 % 24, second / 60 % 60, second % 60];

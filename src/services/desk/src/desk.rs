@@ -1,5 +1,6 @@
 //! Authorisation and four-eyes approval of actions.
 
+use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::thread;
 use std::time::{Duration, Instant};
@@ -11,7 +12,6 @@ use rialto_control_plane::registry::Grant;
 use rialto_protocol::types::{AccountId, AccountStatus};
 use rialto_runtime::agent::real_time;
 use rialto_runtime::sync::lock;
-use rialto_runtime::sys::owner::become_owner;
 use serde::{Deserialize, Serialize};
 
 use crate::action::Action;
@@ -20,9 +20,7 @@ use crate::case::{Case, Event, Proposal};
 use crate::error::DeskError;
 use crate::execute::Attempt;
 use crate::log_watch::LogWatch;
-use crate::restore::LogEnd;
 use crate::screening::Screening;
-use crate::serve::Args;
 use crate::settings::Settings;
 use crate::staff::{self, Person};
 use crate::venue::gaps::BEFORE_GAP;
@@ -31,14 +29,15 @@ use crate::venue::{self, Ledger, Reasons};
 /// The state of the desk's server.
 #[derive(Debug)]
 pub(crate) struct Desk {
-    pub(crate) args: Args,
-    /// The keys of a venue's desk; `None` for a separate desk, which has files.
-    pub(crate) grant: Option<Grant>,
+    /// The node's configuration, which a reload reads again.
+    config_file: PathBuf,
+    /// The keys that the node has given to its desk.
+    pub(crate) grant: Grant,
     settings: Mutex<Arc<Settings>>,
     audit_log: Mutex<AuditLog>,
     log_watch: Mutex<LogWatch>,
     /// Held while a command is sent, so that request numbers reach the node in order, and while the
-    /// keys file or the blocklist is changed.
+    /// API keys or the blocklist are changed.
     pub(crate) sending: Mutex<()>,
     /// Held while the state of an application is changed.
     pub(crate) deciding: Mutex<()>,
@@ -89,24 +88,16 @@ const STALL_WAIT: Duration = Duration::from_secs(2);
 pub(crate) const WATCH_INTERVAL: Duration = Duration::from_millis(100);
 
 impl Desk {
-    pub(crate) fn open(args: &Args) -> Result<Self, DeskError> {
-        let (grant, settings, audit_log) = if let Some(journal) = &args.journal {
-            become_owner(journal);
-            (None, Settings::load(args, None)?, AuditLog::open(journal)?)
-        } else {
-            let config = venue::load(Some(&args.config))?;
-            let venue = venue::of(&config, "pass --port, --secrets, --staff and --journal")?;
-            let plane = ControlPlane::companion(&config)?.ok_or(DeskError::Without(
-                "its grant: in a venue the node starts the desk, with `rialto run`",
-            ))?;
-            let grant = plane.grant().clone();
-            let settings = Settings::load(args, Some(&grant))?;
-            let ledger = Ledger::new(&plane, plane.local_writer());
-            let audit_log = AuditLog::open(&venue.state(Program::Desk).join("desk.db"))?;
-            (Some(grant), settings, audit_log.indexing(ledger)?)
-        };
+    pub(crate) fn open(config_file: &Path) -> Result<Self, DeskError> {
+        let config = venue::load(Some(config_file))?;
+        let database = venue::of(&config)?.state(Program::Desk).join("desk.db");
+        let plane = ControlPlane::companion(&config)?
+            .ok_or(DeskError::Without("its grant: the node starts the desk, with `rialto run`"))?;
+        let grant = plane.grant().clone();
+        let settings = Settings::load(config_file, &grant)?;
+        let audit_log = AuditLog::open(&database, Ledger::new(&plane, plane.local_writer()))?;
         Ok(Self {
-            args: args.clone(),
+            config_file: config_file.to_owned(),
             grant,
             settings: Mutex::new(Arc::new(settings)),
             audit_log: Mutex::new(audit_log),
@@ -121,7 +112,7 @@ impl Desk {
 
     /// Reads the settings again. After an error the previous ones stay.
     pub(crate) fn reload(&self) -> Result<(), DeskError> {
-        let settings = Settings::load(&self.args, self.grant.as_ref())?;
+        let settings = Settings::load(&self.config_file, &self.grant)?;
         let mut log_watch = lock(&self.log_watch);
         let directory = &settings.node.config().logs().directory;
         if *directory != self.settings().node.config().logs().directory {
@@ -141,20 +132,14 @@ impl Desk {
 
     /// The staff at this moment.
     pub(crate) fn staff(&self) -> Result<Vec<Person>, DeskError> {
-        if let Some(path) = &self.args.staff {
-            return staff::read(path);
-        }
         let mut audit_log = self.audit_log();
         audit_log.lead()?;
-        audit_log.ledger().map_or(Ok(Vec::new()), |ledger| ledger.staff())
+        audit_log.ledger().staff()
     }
 
     /// Why the node's logs are not current; `None` if they are.
     pub(crate) fn stall(&self) -> Option<String> {
-        let mut log_watch = lock(&self.log_watch);
-        log_watch.stall(&self.settings().node.config().logs().directory, |log| {
-            self.compare_with_log(log)
-        })
+        lock(&self.log_watch).stall(&self.settings().node.config().logs().directory)
     }
 
     /// Whether a trading day has started or ended since an action was proposed.
@@ -162,14 +147,6 @@ impl Desk {
         let events = self.settings().node.config().logs().events();
         let changed = lock(&self.log_watch).day_changed(&events).map_err(AdminError::from)?;
         Ok(changed.0 / 1_000_000 > case.time)
-    }
-
-    /// The end of the node's command log at this moment. A venue's desk needs none.
-    pub(crate) fn log_end(&self) -> Result<Option<LogEnd>, DeskError> {
-        if self.grant.is_some() {
-            return Ok(None);
-        }
-        LogEnd::in_directory(&self.settings().node.config().logs().directory)
     }
 
     /// Checks that the logs from which `action` is prepared are current. An urgent action goes
@@ -191,10 +168,10 @@ impl Desk {
 
     /// Whether the action needs four-eyes approval at this desk.
     fn needs_approval(&self, action: &Action) -> bool {
-        let makes_trading_key = self.has_keys()
-            && matches!(action, Action::Admit { .. } | Action::Key { read_only: false, .. });
+        let makes_trading_key =
+            matches!(action, Action::Admit { .. } | Action::Key { read_only: false, .. });
         let lets_trade = makes_trading_key || matches!(action, Action::Secret { .. });
-        action.needs_approval() || (self.settings().four_eyes_keys && lets_trade)
+        action.needs_approval() || (self.settings().venue().desk.four_eyes_keys && lets_trade)
     }
 
     /// Records an action, and executes it unless it needs four-eyes approval.
@@ -217,11 +194,9 @@ impl Desk {
             Action::Key { account, read_only } => self.describe_key(account, !read_only)?,
             _ => String::new(),
         };
-        let log_end = if action.names_trade() { self.log_end()? } else { None };
         let reason = &self.text_for_audit(&action, reason)?;
         let proposal = Proposal { action, steps, summary };
-        let number =
-            self.audit_log().propose(&proposal, (&person.name, reason), needs_approval, log_end)?;
+        let number = self.audit_log().propose(&proposal, &person.name, reason, needs_approval)?;
         if needs_approval {
             // A port's secret is stored nowhere, so it is shown now. It works once it is approved.
             return Ok(ActionResponse { case: self.audit_log().case(number)?, shown: secret });
@@ -249,7 +224,7 @@ impl Desk {
         let shown = match (&case.action, &*case.state) {
             (_, "failed") => None,
             (Action::Key { .. }, _) if key.is_some() => key,
-            (&Action::Admit { account, .. }, "done") if self.has_keys() => {
+            (&Action::Admit { account, .. }, "done") => {
                 let defined = self.settings().node.definitions()?;
                 let known = defined.account(AccountId(account));
                 if known.is_some_and(|known| known.status == AccountStatus::Approved.byte()) {
@@ -352,8 +327,8 @@ impl Desk {
 
     /// Checks that the action is no transfer that a restore of the venue blocks.
     pub(crate) fn check_transfers(&self, action: &Action) -> Result<(), DeskError> {
-        match (action, self.audit_log().ledger()) {
-            (Action::Deposit(_) | Action::Withdraw(_), Some(ledger)) => ledger.check_transfers(),
+        match action {
+            Action::Deposit(_) | Action::Withdraw(_) => self.audit_log().ledger().check_transfers(),
             _ => Ok(()),
         }
     }

@@ -26,8 +26,8 @@ pub enum DeskError {
     Conflict(String),
     /// Authentication failed: the secret is missing or unknown.
     #[error("authentication failed: no staff member has this secret; see `rialto desk person`")]
-    Stranger,
-    /// The desk was started without an option that the request needs.
+    Unauthenticated,
+    /// The desk was started without a setting that the request needs.
     #[error("the desk was started without {0}")]
     Without(&'static str),
     /// The node's logs are not current, for this reason.
@@ -96,7 +96,7 @@ impl DeskError {
             }
             Self::Forbidden(_) => StatusCode::FORBIDDEN,
             Self::Conflict(_) => StatusCode::CONFLICT,
-            Self::Stranger => StatusCode::UNAUTHORIZED,
+            Self::Unauthenticated => StatusCode::UNAUTHORIZED,
             Self::Node(_) => StatusCode::UNPROCESSABLE_ENTITY,
             _ => StatusCode::SERVICE_UNAVAILABLE,
         }

@@ -6,7 +6,6 @@ use rialto_admin::AdminError;
 use rialto_admin::market::Outcome;
 use rialto_client::{Credentials, SessionClient};
 use rialto_config::venue::Endpoint;
-use rialto_control_plane::registry::Grant;
 use rialto_event_store::Reader;
 use rialto_protocol::types::{Line, Refusal, SessionId};
 use rialto_reports::Decision;
@@ -207,11 +206,7 @@ impl Desk {
                 request
             };
             let (event, text) = match self.request(&case, &command, request)? {
-                Outcome::Done => {
-                    let log_end = self.log_end()?;
-                    self.audit_log().keep_log_end(number, log_end)?;
-                    (Event::CarriedOut, String::new())
-                }
+                Outcome::Done => (Event::CarriedOut, String::new()),
                 Outcome::Refused(Some(Refusal::Day)) if case.action.names_trade() => {
                     (Event::Refused, SESSION_OVER.to_owned())
                 }
@@ -240,16 +235,14 @@ impl Desk {
             Some(second) => format!("{}, approved by {second}", case.proposed_by),
             None => case.proposed_by.clone(),
         };
-        let node = &self.settings().node;
-        let login = self.grant.as_ref().and_then(Grant::command_login);
-        let Some(((port, secret), venue)) = login.zip(node.config().venue()) else {
-            return node.send_for(&persons, None, command, request);
-        };
-        let credentials = Credentials::new(&port.text(), &secret.reveal());
-        let (admin, credentials) =
-            (venue.own(Endpoint::Admin).into(), credentials.ok_or(AdminError::Credentials)?);
-        let session = SessionClient::login(admin, credentials, SessionId::BLANK, 0, LOGIN_TIMEOUT);
-        node.send_for(&persons, Some(session?), command, request)
+        let settings = self.settings();
+        let (port, secret) = self.grant.command_login().ok_or(AdminError::Credentials)?;
+        let credentials =
+            Credentials::new(&port.text(), &secret.reveal()).ok_or(AdminError::Credentials)?;
+        let admin = settings.venue().own(Endpoint::Admin).into();
+        let mut session =
+            SessionClient::login(admin, credentials, SessionId::BLANK, 0, LOGIN_TIMEOUT)?;
+        settings.node.send_for(&persons, &mut session, command, request)
     }
 
     /// Whether the result of a request may be in a part of the event log that this host lacks. A
@@ -263,7 +256,7 @@ impl Desk {
     fn update_rights(&self, case: &Case) -> Result<Option<Credential>, DeskError> {
         match &case.action {
             // The retry of an older action must not undo a later one.
-            &(Action::Suspend { account } | Action::Reinstate { account }) if self.has_keys() => {
+            &(Action::Suspend { account } | Action::Reinstate { account }) => {
                 let is_suspended = self.audit_log().is_suspended(account)?;
                 self.suspend_keys(account, is_suspended)?;
             }
@@ -273,9 +266,7 @@ impl Desk {
             }
             Action::Block { network } | Action::Unblock { network } => {
                 let is_blocked = matches!(case.action, Action::Block { .. });
-                if let Some(ledger) = self.audit_log().ledger() {
-                    ledger.block(network, is_blocked)?;
-                }
+                self.audit_log().ledger().block(network, is_blocked)?;
                 blocklist::change(&self.settings().node, &[(network.clone(), is_blocked)])?;
             }
             _ => {}

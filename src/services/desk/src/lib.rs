@@ -2,8 +2,9 @@
 //! node. Changes to money or trades need four-eyes approval, and an audit log records every action.
 //!
 //! `rialto desk` runs this package's program, `rialto-desk`. One process, `rialto desk serve`,
-//! holds the credentials and listens on loopback; the other commands are its HTTP clients. In a
-//! venue it runs on every host, keeps its state in the log, and answers on the leader's host.
+//! holds the credentials and listens on loopback; the other commands are its HTTP clients. The
+//! node runs it on every host of a venue. It keeps its state in the log, and answers on the
+//! leader's host.
 //! `docs/operating/desk.md` is the manual.
 
 mod action;
@@ -22,7 +23,6 @@ mod log_watch;
 mod onboarding;
 mod prepare;
 mod refusals;
-mod restore;
 mod screening;
 mod serve;
 mod settings;
@@ -54,11 +54,11 @@ pub struct Arguments {
 
 #[derive(Debug, Subcommand)]
 enum Command {
-    /// Run the desk's server, which holds the administrative credentials.
-    Serve(Box<serve::Args>),
+    /// Run the desk's server, which holds the administrative credentials; the node starts it.
+    Serve(serve::Args),
     /// Add or remove a staff member, or replace a member's scopes; prints the member's new secret.
     Person(staff::Args),
-    /// Import the files of a separate desk into a venue; `rialto migrate` runs this.
+    /// Import the files of a former separate desk into a venue; `rialto migrate` runs this.
     #[command(hide = true)]
     Migrate(venue::migrate::Args),
     #[command(flatten)]

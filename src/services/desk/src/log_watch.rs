@@ -7,14 +7,11 @@ use rialto_event_store::{LogTail, Reader, Stall, StoreError, TailState};
 use rialto_protocol::types::Nanos;
 use rialto_protocol::types::event::Event;
 
-use crate::error::DeskError;
-
 /// The logs of the node on this host. The desk keeps no view of them: each proposal opens them
 /// anew, so after a replacement only this watch has to start again.
 #[derive(Debug, Default)]
 pub(crate) struct LogWatch {
     tail: Option<LogTail>,
-    is_compared: bool,
     /// How far the events were searched for the starts and ends of days, and the last one's time.
     days: Option<(Reader, Nanos)>,
 }
@@ -38,13 +35,8 @@ impl LogWatch {
     }
 
     /// Why the logs in `directory` are not current; `None` if they are. Call it several times a
-    /// second, because a stall shows only over time. Newly opened logs are current only after
-    /// `compare` has accepted their command log.
-    pub(crate) fn stall(
-        &mut self,
-        directory: &Path,
-        compare: impl FnOnce(&Reader) -> Result<bool, DeskError>,
-    ) -> Option<String> {
+    /// second, because a stall shows only over time.
+    pub(crate) fn stall(&mut self, directory: &Path) -> Option<String> {
         if self.tail.is_none() {
             match ControlPlane::of_logs(directory).logs() {
                 Ok(tail) => self.tail = tail,
@@ -53,15 +45,7 @@ impl LogWatch {
         }
         let Some(tail) = &mut self.tail else { return Some(Stall::NoWriter.to_string()) };
         match if tail.log_time().is_none() { tail.first_state() } else { tail.state_now() } {
-            TailState::Live if self.is_compared => None,
-            TailState::Live => match compare(&tail.commands()) {
-                Ok(true) => {
-                    self.is_compared = true;
-                    None
-                }
-                Ok(false) => Some("the log on this host ends before the last action".to_owned()),
-                Err(error) => Some(error.to_string()),
-            },
+            TailState::Live => None,
             TailState::Stalled(stall) => Some(stall.to_string()),
             TailState::Replaced => {
                 *self = Self::default();

@@ -23,7 +23,7 @@ use crate::staff::Person;
 const DATABASE_TIMEOUT: Duration = Duration::from_secs(8);
 /// The most calls that may wait for it at a time.
 const DATABASE_CALLS_MAX: usize = 32;
-const NO_DATABASE: &str = "--applications; a venue needs the key venue.applications";
+const NO_DATABASE: &str = "a database of applications: set venue.applications";
 
 /// Few enough for one call to stay within its timeout.
 const SCREENED_AT_ONCE: usize = 256;
@@ -101,7 +101,7 @@ impl Desk {
     /// Gives a venue its key of applications, unless it has one.
     pub(crate) fn provide_key(&self) -> Result<(), DeskError> {
         let configured = self.settings().applications_key.clone();
-        self.audit_log().ledger().map_or(Ok(()), |ledger| ledger.provide_key(configured.as_ref()))
+        self.audit_log().ledger().provide_key(configured.as_ref())
     }
 
     /// The state of an application. The audit log is authoritative, because the public API server
@@ -196,7 +196,7 @@ impl Desk {
     }
 
     fn personal(&self, applications: Vec<u64>) -> Result<Vec<Opened>, DeskError> {
-        let mut keys = self.audit_log().ledger().map_or(Ok(Vec::new()), |log| log.open_keys())?;
+        let mut keys = self.audit_log().ledger().open_keys()?;
         keys.extend(self.settings().applications_key.clone());
         self.with_people(move |people| {
             let open = |application| {

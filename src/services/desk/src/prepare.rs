@@ -3,7 +3,7 @@
 use rialto_admin::AdminError;
 use rialto_admin::market::Prepared;
 use rialto_config::market::Defined;
-use rialto_config::secrets::{PortSecrets, load_cluster_key};
+use rialto_config::secrets::PortSecrets;
 use rialto_protocol::types::command::{
     AccountOpen, CommandHeader, Halt, Resume, SecretReplace, SetPhase,
 };
@@ -170,8 +170,7 @@ impl Desk {
         let defined = self.settings().node.definitions()?;
         let name = name.filter(|name| defined.has_port(*name));
         let name = name.ok_or_else(|| DeskError::Unknown(format!("there is no port {port:?}")))?;
-        let node = &self.settings().node;
-        let of_api = node.config().venue().and_then(|venue| venue.api.port).map(PortName::upper);
+        let of_api = self.settings().venue().api.port.map(PortName::upper);
         if is_own_port(name) || of_api == Some(name) {
             return Err(DeskError::Conflict(format!(
                 "the secret of port {name} is derived from the cluster key: rotate that, with \
@@ -186,12 +185,8 @@ impl Desk {
         }
         let secrets = PortSecrets::generate([name]).map_err(AdminError::from)?;
         let secret = secrets.get(name).expect("generated for this port");
-        let verifier = if let Some(grant) = &self.grant {
-            grant.verifier(name, secret).ok_or(DeskError::Without("the grant of a desk"))?
-        } else {
-            let key = load_cluster_key(&node.config().control().cluster_key_file);
-            key.map_err(AdminError::from)?.verifier(name, secret)
-        };
+        let verifier = self.grant.verifier(name, secret);
+        let verifier = verifier.ok_or(DeskError::Without("the grant of a desk"))?;
         let command = SecretReplace {
             header: header::<SecretReplace>(),
             verifier,

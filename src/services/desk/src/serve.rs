@@ -1,7 +1,6 @@
 //! `rialto desk serve`: the server that holds the administrative credentials, and its HTTP API.
 
 use std::io::{self, Write as _};
-use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::ops::RangeInclusive;
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -16,8 +15,6 @@ use axum::{Json, Router};
 use rialto_admin::market::split_warnings;
 use rialto_config::venue::Endpoint;
 use rialto_control_plane::signals;
-use rialto_protocol::types::PortName;
-use rialto_reports::Location;
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 
@@ -32,74 +29,25 @@ use crate::refusals::ANONYMOUS;
 use crate::staff::{self, Person};
 
 /// Arguments of `rialto desk serve`.
-#[derive(Clone, Debug, clap::Args)]
-#[command(
-    after_help = "In a venue the node runs this command on every host, with --config alone.\n\n\
-    A separate desk has files instead, and runs on the host of the leader, as the node's user:\n  \
-    rialto desk serve --config node.toml --port DESK01 --secrets desk-secret --staff staff.toml \
-    \\\n      \
-    --journal desk.db --applications applications.db --applications-key people.key --api-keys \
-    keys.toml\n\n\
+#[derive(Debug, clap::Args)]
+#[command(after_help = "The node runs this command on every host of a venue. Its settings are in \
+    the table [desk] of the node's configuration.\n\n\
     A desk can be stopped at any moment: approved actions are executed after the next start. On \
-    SIGHUP it reads --config and --applications-key again."
-)]
+    SIGHUP it reads the configuration and desk.applications_key again.")]
 pub(crate) struct Args {
     /// The node's configuration.
     #[arg(long, value_name = "FILE")]
-    pub(crate) config: PathBuf,
-    /// A separate desk's administrative port (a login), which no other program may use.
-    #[arg(long, value_name = "NAME", value_parser = port)]
-    #[arg(requires_all = ["secrets", "staff", "journal"])]
-    pub(crate) port: Option<PortName>,
-    /// The file with the port's secret.
-    #[arg(long, value_name = "FILE", requires = "port")]
-    pub(crate) secrets: Option<PathBuf>,
-    /// The staff file, which `rialto desk person` writes.
-    #[arg(long, value_name = "FILE", requires = "port")]
-    pub(crate) staff: Option<PathBuf>,
-    /// The SQLite database of the audit log. A missing file is created.
-    #[arg(long, value_name = "FILE", requires = "port")]
-    pub(crate) journal: Option<PathBuf>,
-    /// The database that `rialto api serve --applications` writes.
-    #[arg(long, value_name = "DATABASE", requires = "applications_key")]
-    pub(crate) applications: Option<Location>,
-    /// The file with the private key that decrypts KYC applications.
-    #[arg(long, value_name = "FILE", requires = "applications")]
-    pub(crate) applications_key: Option<PathBuf>,
-    /// The file of API keys that `rialto api serve --keys` reads.
-    #[arg(long, value_name = "FILE", requires = "port")]
-    pub(crate) api_keys: Option<PathBuf>,
-    /// Require four-eyes approval for every API key that can trade: for `admit`, and for `key`
-    /// without --read-only. The approver is shown the key.
-    #[arg(long, requires = "api_keys")]
-    pub(crate) four_eyes_keys: bool,
-    /// Address to listen on; must be a loopback address [default: a venue's desk.listen, else
-    /// 127.0.0.1:8090].
-    #[arg(long, value_name = "ADDRESS:PORT")]
-    listen: Option<SocketAddr>,
-}
-
-/// The address of a separate desk, unless a flag gives another.
-pub(crate) const ADDRESS: SocketAddr = SocketAddr::new(IpAddr::V4(Ipv4Addr::LOCALHOST), 8_090);
-
-fn port(text: &str) -> Result<PortName, &'static str> {
-    PortName::new(text).ok_or("a port's name has at most 6 characters")
+    config: PathBuf,
 }
 
 const BODY_MAX: usize = 64 * 1024;
 
 pub(crate) fn run(args: &Args) -> Result<(), DeskError> {
-    if args.listen.is_some_and(|listen| !listen.ip().is_loopback()) {
-        let message = "--listen must be an address of the loopback interface; staff on other hosts \
-                       connects through ssh";
-        return Err(DeskError::Invalid(message.to_owned()));
-    }
     let is_hung_up = signals::reload()?;
-    let desk = Arc::new(Desk::open(args)?);
+    let desk = Arc::new(Desk::open(&args.config)?);
     let settings = desk.settings();
-    let venue = desk.grant.as_ref().and(settings.node.config().venue());
-    let listen = args.listen.or_else(|| Some(venue?.listen(Endpoint::Desk).into()));
-    let listener = std::net::TcpListener::bind(listen.unwrap_or(ADDRESS))?;
+    let venue = settings.venue();
+    let listener = std::net::TcpListener::bind(venue.listen(Endpoint::Desk))?;
     listener.set_nonblocking(true)?;
     let address = listener.local_addr()?;
     background::start(&desk, venue, is_hung_up)?;
@@ -146,7 +94,7 @@ async fn serve<T: Serialize + Send + 'static>(
     let work = move || {
         let secret = head.headers.get(AUTHORIZATION).and_then(|value| value.to_str().ok());
         let secret = secret.and_then(|value| value.strip_prefix("Bearer "));
-        let person = secret.ok_or(DeskError::Stranger);
+        let person = secret.ok_or(DeskError::Unauthenticated);
         let person = person.and_then(|secret| staff::authenticate(desk.staff()?, secret));
         let (name, done) = match person {
             Ok(person) => (person.name.clone(), work(&desk, &person)),

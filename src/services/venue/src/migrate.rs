@@ -37,13 +37,13 @@ pub(crate) struct Args {
     /// The API's keys file; by default the one in `api.arguments`.
     #[arg(long, value_name = "FILE")]
     keys: Option<PathBuf>,
-    /// The desk's staff file. Stop the desk first.
+    /// The staff file of a former separate desk. Stop that desk first.
     #[arg(long, value_name = "FILE")]
     staff: Option<PathBuf>,
-    /// The desk's audit log.
+    /// That desk's audit log.
     #[arg(long, value_name = "FILE")]
     journal: Option<PathBuf>,
-    /// The file with the desk's private key of applications.
+    /// The file with that desk's private key of applications.
     #[arg(long, value_name = "FILE")]
     applications_key: Option<PathBuf>,
     /// The archive with the transfers that the log no longer has; by default the venue's.

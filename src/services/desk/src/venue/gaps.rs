@@ -15,13 +15,13 @@ impl AuditLog {
     /// of the audit, or if the registry still has its proposal.
     pub(crate) fn may_lack_rows(&self, action: u64) -> Result<bool, DeskError> {
         let gap = self.missing()?.into_iter().map(|gap| *gap.end()).max();
-        let Some((gap, index)) = gap.zip(self.index.as_ref()) else { return Ok(false) };
+        let Some(gap) = gap else { return Ok(false) };
         let key = format!("{PROPOSAL}{action}");
         let approvals = self.numbers(&format!(
             "SELECT sequence FROM batches, json_each(batches.json, '$.entries') WHERE sequence > \
              {gap} AND value ->> 'action' = {action} AND value ->> 'event' = 'approved'"
         ))?;
         Ok(approvals.is_empty()
-            && index.ledger.registry().version(Table::PROPOSALS, &key).is_none())
+            && self.index.ledger.registry().version(Table::PROPOSALS, &key).is_none())
     }
 }

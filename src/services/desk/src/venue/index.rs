@@ -36,7 +36,7 @@ const SHORTER_MAX: Duration = Duration::from_secs(5);
 /// While no batch comes, the cursor is stored this often.
 const STORE_INTERVAL: Duration = Duration::from_secs(5);
 
-/// The state that an audit log in a venue has besides its table.
+/// The state that an audit log has besides its table.
 #[derive(Debug)]
 pub(crate) struct Index {
     pub(crate) ledger: Ledger,
@@ -52,42 +52,24 @@ pub(crate) struct Index {
 }
 
 impl AuditLog {
-    /// Makes this audit log an index of a venue's log.
-    pub(crate) fn indexing(mut self, ledger: Ledger) -> Result<Self, DeskError> {
-        // Commits of this database stay durable, because retention and pruning remove the events
-        // that it is made from.
-        self.connection.execute_batch(TABLES).map_err(self.failed())?;
-        self.index = Some(Index {
-            ledger,
-            checked: None,
-            shorter_since: None,
-            stored: (Instant::now(), 0),
-            leads: None,
-            unreadable: Vec::new(),
-        });
-        Ok(self)
-    }
-
     /// An index in memory, for a command of an operator on any host.
-    pub(crate) fn of_operator(config: &Config, remedy: &str) -> Result<Self, DeskError> {
-        super::of(config, remedy)?;
+    pub(crate) fn of_operator(config: &Config) -> Result<Self, DeskError> {
+        super::of(config)?;
         let plane = ControlPlane::operator(config)?;
-        let ledger = Ledger::new(&plane, plane.writer());
-        let mut audit_log = Self::in_memory()?.indexing(ledger)?;
+        let mut audit_log = Self::in_memory(Ledger::new(&plane, plane.writer()))?;
         audit_log.follow()?;
         Ok(audit_log)
     }
 
-    /// The log of the venue; `None` for a desk with files.
-    pub(crate) fn ledger(&mut self) -> Option<&mut Ledger> {
-        self.index.as_mut().map(|index| &mut index.ledger)
+    /// The log of the venue.
+    pub(crate) const fn ledger(&mut self) -> &mut Ledger {
+        &mut self.index.ledger
     }
 
     /// Checks that this host's node leads, and catches up with all that earlier leaders committed.
-    /// A desk with files always leads.
     pub(crate) fn lead(&mut self) -> Result<(), DeskError> {
         self.follow()?;
-        let Some(index) = &mut self.index else { return Ok(()) };
+        let index = &mut self.index;
         let term = index.ledger.plane.role().term().ok_or(DeskError::Follows)?;
         let leads = Some((index.ledger.events.openings(), term));
         if index.leads != leads {
@@ -100,7 +82,7 @@ impl AuditLog {
     /// Adds the batches that the host's log has got since the last call.
     pub(crate) fn follow(&mut self) -> Result<(), DeskError> {
         let failed = self.failed();
-        let Some(index) = &mut self.index else { return Ok(()) };
+        let index = &mut self.index;
         let (events, state) = index.ledger.poll()?;
         let Some(cursor) = Cursor::of(&events).map_err(AdminError::from)? else {
             return Err(DeskError::Stalled("the log on this host is still empty".to_owned()));
@@ -141,9 +123,8 @@ impl AuditLog {
 
     /// Commits a batch to the log. Returns whether it was then added to the table.
     pub(crate) fn publish(&mut self, batch: &Batch) -> Result<bool, DeskError> {
-        let (Some(ledger), Some(first)) = (self.ledger(), batch.entries.first()) else {
-            return Ok(false);
-        };
+        let Some(first) = batch.entries.first() else { return Ok(false) };
+        let ledger = self.ledger();
         let is_new = batch.action() != NO_ACTION && batch.after == 0;
         ledger.count_action(if is_new { batch.action() } else { NO_ACTION })?;
         if batch.entries.len() == 1 && first.is(Event::Proposed) {
@@ -163,7 +144,7 @@ impl AuditLog {
     /// Deletes the row of a proposal that was decided. This comes before its commands are sent, so
     /// that a host that lacks the notes of the decision cannot have it approved again.
     pub(crate) fn close_proposal(&mut self, number: u64) -> Result<(), DeskError> {
-        let Some(ledger) = self.ledger() else { return Ok(()) };
+        let ledger = self.ledger();
         let key = format!("{PROPOSAL}{number}");
         let Some(version) = ledger.registry().version(Table::PROPOSALS, &key) else {
             return Ok(());
@@ -174,8 +155,7 @@ impl AuditLog {
     /// Deletes the rows of all proposals that were decided.
     pub(crate) fn close_proposals(&mut self) -> Result<(), DeskError> {
         self.follow()?;
-        let Some(ledger) = self.ledger() else { return Ok(()) };
-        for (_, batch) in ledger.rows_after::<Batch>(PROPOSAL)? {
+        for (_, batch) in self.ledger().rows_after::<Batch>(PROPOSAL)? {
             let number = batch.action();
             if self.case(number).is_ok_and(|case| case.state != "proposed") {
                 self.close_proposal(number)?;
@@ -187,16 +167,13 @@ impl AuditLog {
     /// The ranges of events whose audit rows this host lacks.
     pub(crate) fn missing(&self) -> Result<Vec<RangeInclusive<u64>>, DeskError> {
         let mut missing = self.unsearched()?;
-        if self.index.is_some() {
-            let unreadable = self.numbers("SELECT sequence FROM batches WHERE json IS NULL")?;
-            missing.extend(unreadable.into_iter().map(|event| event..=event));
-        }
+        let unreadable = self.numbers("SELECT sequence FROM batches WHERE json IS NULL")?;
+        missing.extend(unreadable.into_iter().map(|event| event..=event));
         Ok(missing)
     }
 
     fn unsearched(&self) -> Result<Vec<RangeInclusive<u64>>, DeskError> {
-        let Some(index) = &self.index else { return Ok(Vec::new()) };
-        let Some(mut next) = index.ledger.audit_begins()? else { return Ok(Vec::new()) };
+        let Some(mut next) = self.index.ledger.audit_begins()? else { return Ok(Vec::new()) };
         let firsts = self.numbers("SELECT first FROM searched ORDER BY first")?;
         let lasts = self.numbers("SELECT last FROM searched ORDER BY first")?;
         let mut gaps = Vec::new();
@@ -217,13 +194,17 @@ pub(crate) fn read_archive<L: std::ops::DerefMut<Target = AuditLog>>(
     borrow: impl Fn() -> L,
 ) -> Result<(), DeskError> {
     let gaps = borrow().unsearched()?;
-    let (grant, checked, unreadable) = match &mut borrow().index {
-        Some(index) if !gaps.is_empty() => {
-            index.unreadable.retain(|(_, at)| at.elapsed() < Duration::from_mins(1));
-            (index.ledger.plane.grant().clone(), index.checked, index.unreadable.clone())
-        }
-        _ => return Ok(()),
-    };
+    if gaps.is_empty() {
+        return Ok(());
+    }
+    let mut audit_log = borrow();
+    let index = &mut audit_log.index;
+    index.unreadable.retain(|(_, at)| at.elapsed() < Duration::from_mins(1));
+    let grant = index.ledger.plane.grant().clone();
+    let checked = index.checked;
+    let unreadable = index.unreadable.clone();
+    drop(audit_log);
+
     let (mut days, mut failures) = (Vec::new(), Vec::new());
     for day in archived() {
         let events = day.events();
@@ -240,9 +221,11 @@ pub(crate) fn read_archive<L: std::ops::DerefMut<Target = AuditLog>>(
         }
     }
     let mut audit_log = borrow();
-    let Some(index) = audit_log.index.as_mut().filter(|index| index.checked == checked) else {
+    let index = &mut audit_log.index;
+    // If the logs were opened again meanwhile, the days may belong to another history.
+    if index.checked != checked {
         return Ok(());
-    };
+    }
     index.unreadable.extend(failures);
     let stored = index.stored.1;
     if days.is_empty() {
@@ -265,6 +248,19 @@ pub(crate) fn read_archive<L: std::ops::DerefMut<Target = AuditLog>>(
 }
 
 impl Index {
+    /// Adds the tables of the index to a database that lacks them.
+    pub(crate) fn new(connection: &Connection, ledger: Ledger) -> Result<Self, rusqlite::Error> {
+        connection.execute_batch(TABLES)?;
+        Ok(Self {
+            ledger,
+            checked: None,
+            shorter_since: None,
+            stored: (Instant::now(), 0),
+            leads: None,
+            unreadable: Vec::new(),
+        })
+    }
+
     /// Whether the log continues the history from which the database was derived.
     fn continues(
         &mut self,

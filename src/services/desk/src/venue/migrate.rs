@@ -1,9 +1,10 @@
-//! `rialto desk migrate`: moves the files of a separate desk into the log of a venue. Each part
-//! skips what the log has already, so the command can be repeated after any interruption.
+//! `rialto desk migrate`: moves the files of a separate desk, which releases up to 0.1.7 had, into
+//! the log of a venue. Each part skips what the log has already, so the command can be repeated
+//! after any interruption.
 
 use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
-use std::fs::{self, File};
+use std::fs::File;
 use std::io::{self, Write as _};
 use std::path::{Path, PathBuf};
 use std::thread;
@@ -21,14 +22,14 @@ use rialto_reports::People;
 use rusqlite::{Connection, OpenFlags};
 
 use super::reasons::reference;
-use super::{Ledger, read_archive};
+use super::{read_archive, staff_file};
 use crate::action::Action;
 use crate::audit_log::AuditLog;
 use crate::case::{Case, Event, Proposal, Step};
 use crate::entry::{Batch, Entry, NO_ACTION};
 use crate::error::DeskError;
 use crate::execute::DESK;
-use crate::{files, onboarding, settings, staff, suspensions};
+use crate::{onboarding, settings, staff, suspensions};
 
 /// Arguments of `rialto desk migrate`.
 #[derive(Debug, clap::Args)]
@@ -59,9 +60,7 @@ const BATCH_ROWS: usize = 100;
 struct Migration {
     config: Config,
     path: PathBuf,
-    /// In a dry run this is cut off from the log, and gets the batches alone.
     audit_log: AuditLog,
-    is_dry: bool,
 }
 
 pub(crate) fn run(args: &Args) -> Result<(), DeskError> {
@@ -71,18 +70,18 @@ pub(crate) fn run(args: &Args) -> Result<(), DeskError> {
         return Ok(writeln!(io::stdout(), "desk: no files were named, so nothing is imported")?);
     }
     // All files are read before anything is changed.
-    let is_migrated = |file: &&Path| matches!(staff::migrated_to(file), Ok(Some(_)));
+    let is_migrated = |file: &&Path| staff_file::is_migrated(file);
     let file = args.staff.as_deref().filter(|file| !is_migrated(file));
-    let people = file.map(read_staff).transpose()?;
+    let people = file.map(staff_file::read).transpose()?;
     let key = args.applications_key.as_deref().map(onboarding::read_key).transpose()?;
     let journal = args.journal.as_deref().map(read_journal).transpose()?;
 
-    let remedy = "`rialto migrate` adds it";
-    let audit_log = AuditLog::of_operator(&config, remedy)?;
-    let archive = super::of(&config, remedy)?.archive.clone();
-    let mut migration = Migration { config, path, audit_log, is_dry: args.dry_run };
-    if !migration.is_dry {
-        migration.ledger().synchronise()?;
+    let mut audit_log = AuditLog::of_operator(&config)?;
+    audit_log.is_dry_run = args.dry_run;
+    let archive = super::of(&config)?.archive.clone();
+    let mut migration = Migration { config, path, audit_log };
+    if !migration.is_dry() {
+        migration.audit_log.ledger().synchronise()?;
         migration.audit_log.follow()?;
     }
     if journal.is_some() {
@@ -98,10 +97,10 @@ pub(crate) fn run(args: &Args) -> Result<(), DeskError> {
             )));
         }
     }
-    if let Some(key) = key.filter(|key| !migration.ledger().has_open_key(key)) {
+    if let Some(key) = key.filter(|key| !migration.audit_log.ledger().has_open_key(key)) {
         migration.say("import the key of applications")?;
-        if !migration.is_dry {
-            migration.ledger().add_open_key(&key)?;
+        if !migration.is_dry() {
+            migration.audit_log.ledger().add_open_key(&key)?;
         }
     }
     if let Some(people) = &people {
@@ -112,12 +111,6 @@ pub(crate) fn run(args: &Args) -> Result<(), DeskError> {
         migration.give_causes()?;
     }
     file.map_or(Ok(()), |file| migration.set_aside(file))
-}
-
-fn read_staff(path: &Path) -> Result<Vec<staff::Person>, DeskError> {
-    fs::metadata(path).map_err(|source| DeskError::File { path: path.to_owned(), source })?;
-    staff::check_file(path)?;
-    staff::read(path)
 }
 
 /// All rows of an audit log, and the lock that keeps its desk from starting.
@@ -137,17 +130,17 @@ fn read_journal(path: &Path) -> Result<(Vec<Entry>, File), DeskError> {
 }
 
 impl Migration {
-    fn ledger(&mut self) -> &mut Ledger {
-        self.audit_log.ledger().expect("only the audit's import cuts a dry run off")
+    const fn is_dry(&self) -> bool {
+        self.audit_log.is_dry_run
     }
 
     fn say(&self, what: &str) -> io::Result<()> {
-        writeln!(io::stdout(), "desk: {}{what}", if self.is_dry { "would " } else { "" })
+        writeln!(io::stdout(), "desk: {}{what}", if self.is_dry() { "would " } else { "" })
     }
 
     /// A row beats the file: that person may have been changed or removed since.
     fn import_staff(&mut self, people: &[staff::Person]) -> Result<(), DeskError> {
-        let known = self.ledger().staff()?;
+        let known = self.audit_log.ledger().staff()?;
         for person in people {
             let name = &person.name;
             if let Some(row) = known.iter().find(|row| row.is_named(name)) {
@@ -159,7 +152,7 @@ impl Migration {
                 continue;
             }
             self.say(&format!("import {name:?} into the staff"))?;
-            if !self.is_dry {
+            if !self.is_dry() {
                 staff::put(&mut self.audit_log, person, Expect::Absent)?;
             }
         }
@@ -179,9 +172,6 @@ impl Migration {
         actions.retain(|_, rows| !known.contains(&identity(&rows[0])));
         let mut next = self.audit_log.next_number()?;
         next = next.max(actions.keys().next_back().map_or(0, |last| last + 1));
-        if self.is_dry {
-            self.audit_log.index = None;
-        }
         if actions.is_empty() && others.is_empty() {
             return Ok(writeln!(io::stdout(), "desk: the log has all rows of the audit")?);
         }
@@ -236,7 +226,7 @@ impl Migration {
         let Ok(Proposal { action, .. }) = serde_json::from_str(&entries[0].data) else {
             return Ok(());
         };
-        if self.is_dry || !self.audit_log.is_about_applicant(&action)? {
+        if self.is_dry() || !self.audit_log.is_about_applicant(&action)? {
             return Ok(());
         }
         let database = settings::applications_of(&self.config)?;
@@ -308,13 +298,13 @@ impl Migration {
     fn impose(&mut self, action: Action, steps: Vec<Prepared>) -> Result<u64, DeskError> {
         let steps = steps.into_iter().map(Step::from).collect();
         let proposal = Proposal { action, steps, summary: String::new() };
-        self.audit_log.propose(&proposal, (DESK, REASON), false, None)
+        self.audit_log.propose(&proposal, DESK, REASON, false)
     }
 
     /// Waits until the node has answered all commands of these actions, if a desk sends them.
     fn await_end(&mut self, numbers: &[u64]) -> Result<(), DeskError> {
         let deadline = Instant::now() + EXECUTION_WAIT;
-        let is_executed = !self.is_dry && self.runs_desk();
+        let is_executed = !self.is_dry() && self.runs_desk();
         for &number in numbers.iter().filter(|_| is_executed) {
             let is_open =
                 |case: Case| case.state == "approved" && !case.steps.iter().all(Step::is_answered);
@@ -336,12 +326,10 @@ impl Migration {
         let mut aside = file.as_os_str().to_owned();
         aside.push(".migrated");
         self.say(&format!("set {} aside as {}", file.display(), aside.display()))?;
-        if self.is_dry {
+        if self.is_dry() {
             return Ok(());
         }
-        let text = files::read_private(file, files::DENY_ALL_BUT_OWNER)?.to_string();
-        files::replace(Path::new(&aside), &text, |_| Ok(()))?;
-        files::replace(file, &files::marker(&std::path::absolute(&self.path)?), |_| Ok(()))
+        staff_file::set_aside(file, Path::new(&aside), &std::path::absolute(&self.path)?)
     }
 }
 

@@ -1,4 +1,4 @@
-//! The desk of a venue, whose state is in the replicated log.
+//! The desk's state in the replicated log of a venue.
 //!
 //! Rows of the audit are notes: events that store no row of the registry, so no full table can
 //! refuse them. Every host's desk derives its `audit` table from the notes. What a host needs even
@@ -13,6 +13,7 @@ pub(crate) mod migrate;
 mod notes;
 mod reasons;
 mod rows;
+mod staff_file;
 
 use std::path::Path;
 
@@ -32,8 +33,9 @@ pub(crate) fn load(flag: Option<&Path>) -> Result<Config, DeskError> {
     Ok(load().map_err(AdminError::from)?)
 }
 
-/// The venue's settings. `remedy` says what to do for a node that is no venue.
-pub(crate) fn of<'a>(config: &'a Config, remedy: &str) -> Result<&'a Venue, DeskError> {
-    let message = || format!("the node's configuration has no table [venue]: {remedy}");
-    config.venue().ok_or_else(|| DeskError::Invalid(message()))
+/// The venue's settings. A bare node has no desk.
+pub(crate) fn of(config: &Config) -> Result<&Venue, DeskError> {
+    let message = "the desk needs a venue, and the node's configuration has no table [venue]: \
+                   `rialto migrate` adds it";
+    config.venue().ok_or_else(|| DeskError::Invalid(message.to_owned()))
 }

@@ -55,7 +55,7 @@ impl Desk {
         action: &Action,
         reason: &str,
     ) -> Result<String, DeskError> {
-        let has_database = self.grant.is_some() && self.settings().applications.is_some();
+        let has_database = self.settings().applications.is_some();
         if reason.is_empty() || !has_database || !self.audit_log().is_about_applicant(action)? {
             return Ok(reason.to_owned());
         }
@@ -83,7 +83,7 @@ impl Desk {
     pub(crate) fn show_reasons(&self, cases: &mut [Case]) {
         let texts = cases.iter_mut().flat_map(|case| [&mut case.reason, &mut case.decision]);
         let texts: Vec<_> = texts.filter_map(|text| Some((number_in(text)?, text))).collect();
-        if texts.is_empty() || self.grant.is_none() {
+        if texts.is_empty() {
             return;
         }
         let mut known: HashMap<_, _> =

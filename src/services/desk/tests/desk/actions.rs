@@ -11,17 +11,8 @@ use crate::site::Site;
 
 /// Both brokers trade 10 ACME at 25.00. Returns the match number.
 pub(crate) fn trade(site: &Site) -> String {
-    trade_after(site, 0)
-}
-
-/// As [`trade`], but first rejected orders fill the event log up to this event. A match number is
-/// the sequence of an event.
-pub(crate) fn trade_after(site: &Site, event: u64) -> String {
     let [mut seller, mut buyer] = ["BETA01", "ALFA01"].map(|port| site.venue.broker(port));
     seller.offers(10, "ACME", "25.00");
-    while site.last_event() < event {
-        buyer.must_hear_nothing();
-    }
     buyer.bids(10, "ACME", "25.00");
     wait_for("the trade is reported", || match &site.report(Question::Trades, Some(1001))[..] {
         [trade] => Some(trade["match_number"].to_string()),

@@ -2,16 +2,12 @@
 
 use std::fs;
 
-use rialto_admin::market::{Administration, Outcome};
-use rialto_client::{Credentials, SessionClient};
-use rialto_config::secrets::load_cluster_key;
+use rialto_admin::market::Outcome;
 use rialto_config::venue::Program;
-use rialto_control_plane::registry::{Grant, Role, Table, Write};
-use rialto_protocol::types::{Line, SessionId};
-use rialto_site::{SOON, eventually, signal};
-use rialto_text::hex;
+use rialto_site::{eventually, signal};
 use serde_json::{Value, json};
 
+use crate::notes::{announce, command_of};
 use crate::site::{ADMINS, Site, deposit, plan};
 
 #[test]
@@ -51,20 +47,6 @@ fn staff_proposals_audit_and_blocklist_outlive_the_leaders_host() {
     }
 }
 
-/// Commits what a desk does between an approval and the sending of its command.
-fn announce(site: &Site, host: u32, action: &Value, request: u64) {
-    let row = |event: &str, person: &str, step: u64| {
-        json!({
-            "time": request * 1_000, "action": action["number"], "event": event, "person": person,
-            "step": step, "request": step * request, "subject": "", "text": "", "data": "",
-        })
-    };
-    let batch =
-        json!({"after": 1, "entries": [row("approved", "admin2", 0), row("sent", "desk", 1)]});
-    let part = json!({"batch": request, "offset": 0, "is_last": true, "json": batch.to_string()});
-    site.writer(host).write(&Write::note(Table::AUDIT, "", &part)).unwrap();
-}
-
 #[test]
 fn a_failover_in_the_middle_of_approved_actions_pays_each_once() {
     let mut site = Site::start(&plan(3));
@@ -79,13 +61,7 @@ fn a_failover_in_the_middle_of_approved_actions_pays_each_once() {
     let (leader, request) = (site.venue.leader(), rialto::agent::real_time().0 / 1_000);
     announce(&site, leader, &unsent, request - 1);
     announce(&site, leader, &paid, request);
-    let key = load_cluster_key(&site.venue.config(leader).control().cluster_key_file).unwrap();
-    let (port, secret) = Grant::of(&key, Role::Desk).command_login().unwrap();
-    let credentials = Credentials::new(&port.text(), &secret.reveal()).unwrap();
-    let session = SessionClient::login(site.admin(leader), credentials, SessionId::BLANK, 0, SOON);
-    let line = hex::decode_array(paid["steps"][0]["lines"][0].as_str().unwrap()).unwrap();
-    let node = Administration::new(&site.venue.config_file(leader), port, "".as_ref()).unwrap();
-    assert_eq!(node.send_in(&mut session.unwrap(), &[Line(line)], request).unwrap(), Outcome::Done);
+    assert_eq!(site.send_as_desk(leader, &command_of(&paid), request), Outcome::Done);
 
     let leader = site.venue.leader();
     let others = (1..=3).filter(|host| *host != leader);

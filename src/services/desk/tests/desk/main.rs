@@ -5,9 +5,9 @@ mod actions;
 mod audit;
 mod cluster;
 mod documents;
-mod files;
 mod interrupted;
 mod migration;
+mod notes;
 mod onboarding;
 mod people;
 #[path = "../../../reporter/tests/reporter/server.rs"]

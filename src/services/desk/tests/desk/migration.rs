@@ -8,18 +8,45 @@ use rialto_protocol::types::AccountId;
 use rialto_site::must_say;
 use rusqlite::Connection;
 
+use crate::audit::rows;
 use crate::site::{ADMINS, Site, outcome, plan};
 
-#[test]
-fn staff_actions_and_the_cause_of_a_suspension_are_imported_once() {
-    let site = Site::start(&plan(1));
+/// Copies the release's staff file and audit log, and returns their paths.
+fn released_files(site: &Site) -> [String; 2] {
     let released = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/released");
-    let [staff, journal] = ["staff.toml", "desk.db"].map(|name| {
+    ["staff.toml", "desk.db"].map(|name| {
         let copy = site.venue.directory(1).join(format!("old-{name}"));
         fs::write(&copy, fs::read(released.join(name)).unwrap()).unwrap();
         fs::set_permissions(&copy, Permissions::from_mode(0o600)).unwrap();
         copy.display().to_string()
-    });
+    })
+}
+
+#[test]
+fn the_files_of_a_released_desk_open_whole() {
+    let site = Site::new();
+    let [staff, journal] = released_files(&site);
+    site.operate(1, &["migrate", "--staff", &staff, "--journal", &journal]);
+
+    // The release suspended by the status alone, so the migration adds an action for the cause.
+    site.ends("Ann", "4", "done");
+    let actions = site.say("Ann", &["actions", "--all"]).unwrap();
+    let actions = actions.as_array().unwrap().iter();
+    let actions: Vec<_> =
+        actions.map(|case| format!("{} {}", case["action"]["kind"], case["state"])).collect();
+    let released = [r#""deposit" "proposed""#, r#""deposit" "done""#, r#""suspend" "done""#];
+    assert_eq!(actions[1..], released);
+    assert_eq!(rows(&site, "approved"), ["One: ", "Two: checked", "desk: "]);
+    assert_eq!(site.say("Ann", &["decline", "3"]).unwrap()["state"], "declined");
+    assert_eq!(site.done("Ann", &["stop-firm", "ALFA"])["number"], 5);
+    let withdraw = ["withdraw", "2001", "1.00", "USD", "--reference", "99"];
+    site.refuses("Ann", &withdraw, "compliance has suspended account 2001");
+}
+
+#[test]
+fn staff_actions_and_the_cause_of_a_suspension_are_imported_once() {
+    let site = Site::start(&plan(1));
+    let [staff, journal] = released_files(&site);
     // As if the open deposit had been proposed just now.
     let now = "DROP TRIGGER audit_is_not_changed; \
                UPDATE audit SET time = unixepoch() * 1000000000 WHERE action = 3";
@@ -46,10 +73,9 @@ fn staff_actions_and_the_cause_of_a_suspension_are_imported_once() {
     site.done(ADMINS[0], &["approve", "3"]);
     assert_eq!([1, 2].map(|reference| site.payments(1, reference)), [0, 1]);
 
-    // `person` follows the marker, and no stale copy brings a removed person back.
+    // No stale copy of the file brings a removed person back.
     assert_eq!(fs::read(format!("{staff}.migrated")).unwrap(), file);
-    let mut remove = site.program(1, &["person", "One", "--remove", "--staff", &staff]);
-    assert_eq!(outcome(remove.env_remove("RIALTO_CONFIG")).unwrap(), "removed One\n");
+    assert_eq!(site.operate(1, &["person", "One", "--remove"]), "removed One\n");
     site.ends(ADMINS[1], "5", "done");
     let audit = site.audit(1);
     must_say(&site.operate(1, &migrate), &["the log has all rows"]);

@@ -1,31 +1,29 @@
 //! The rights of the staff, and the handling of texts that others have written.
 
-use std::fs;
-use std::os::unix::fs::PermissionsExt as _;
-
 use rialto::types::Nanos;
-use rialto_control_plane::registry::Table;
-use rialto_reports::{OpenKey, People};
+use rialto_control_plane::registry::{Table, api_keys};
+use rialto_reports::People;
 use rialto_site::wait_for;
 use rusqlite::Connection;
 use serde_json::{Map, json};
 
+use crate::notes;
 use crate::site::Site;
+
+/// The location of the database of applications.
+pub(crate) fn applications(site: &Site) -> String {
+    site.venue.config(1).venue().unwrap().applications.clone().unwrap()
+}
 
 /// The database of applications.
 pub(crate) fn people(site: &Site) -> People {
-    let database = site.venue.config(1).venue().and_then(|venue| venue.applications.clone());
-    People::open(&database.unwrap_or(site.path("applications.db")).parse().unwrap()).unwrap()
+    People::open(&applications(site).parse().unwrap()).unwrap()
 }
 
 /// Submits an application, as the API does.
 pub(crate) fn apply(site: &Site, name: &str) -> String {
-    let key = if site.venue.config(1).venue().is_some() {
-        let row = || site.registry(1).get::<String>(Table::FACTS, "applications-key").unwrap();
-        wait_for("the desk publishes the key", row).value.parse().unwrap()
-    } else {
-        fs::read_to_string(site.path("people.key")).unwrap().parse::<OpenKey>().unwrap().seal_key()
-    };
+    let row = || site.registry(1).get::<String>(Table::FACTS, "applications-key").unwrap();
+    let key = wait_for("the desk publishes the key", row).value.parse().unwrap();
     let person = Map::from_iter([("name".to_owned(), json!(name))]);
     people(site).apply(&person, &key, Nanos(1)).unwrap().to_string()
 }
@@ -102,34 +100,40 @@ fn an_applicant_is_decided_about_once_and_their_text_stays_text() {
 }
 
 #[test]
-fn a_separate_desk_guards_its_audit_keys_and_staff_files() {
-    let site = Site::separate();
-    // As if it had been proposed two days ago.
+fn an_old_proposal_is_not_approved_and_the_audit_is_not_changed() {
+    let site = Site::new();
     let number = site.proposed("Bob", &["withdraw", "1001", "1", "USD", "--reference", "9"]);
-    let audit = Connection::open(site.path("desk.db")).unwrap();
-    let sql = "INSERT INTO audit SELECT NULL, time - 172800000000000, 99, event, person, step, \
-               request, '', text, data FROM audit WHERE action = ?1";
-    audit.execute(sql, [&number]).unwrap();
+    // The same action, as if it had been proposed two days ago.
+    let mut old = notes::rows_of(&site, number.parse().unwrap()).remove(0);
+    old["time"] = json!(old["time"].as_u64().unwrap() - 48 * 3_600_000_000_000);
+    old["action"] = json!(99);
+    old["subject"] = json!("");
+    notes::commit(&site, 1, 0, &[old]);
     site.refuses("Ann", &["approve", "99"], "too old");
     site.done("Ann", &["approve", &number]);
+
+    let audit = Connection::open(site.path("desk/desk.db")).unwrap();
     for sql in ["DELETE FROM audit", "UPDATE audit SET person = 'Eve'"] {
         let error = audit.execute(sql, []).unwrap_err().to_string();
         assert!(error.contains("rows of the audit table are never"), "{error}");
     }
-    assert!(site.second_desk().contains("another desk uses this database"));
+}
 
+#[test]
+fn a_new_key_takes_the_place_of_the_old_one_and_a_suspended_account_gets_none() {
+    let site = Site::new();
+    let only_key = || {
+        let mut keys = api_keys::of_account(&site.registry(1), 1017).unwrap();
+        assert_eq!(keys.len(), 1);
+        keys.remove(0).value
+    };
     site.done("Ann", &["admit", &apply(&site, "Ada"), "--account", "1017", "--firm", "ALFA"]);
-    // A new key takes the place of the old one.
-    let keys = || fs::read_to_string(site.path("keys.toml")).unwrap();
-    let before = keys();
+    let old = only_key();
     let shown = site.done("Ann", &["key", "1017", "--read-only"]);
-    let after = keys();
-    assert!(after.contains(shown["shown"]["secret"].as_str().unwrap()), "{shown:#}");
-    assert!(after != before && after.matches("[[key]]").count() == 1);
+    let new = only_key();
+    assert_ne!(new.id, old.id);
+    assert_eq!(new.secret.as_deref(), shown["shown"]["secret"].as_str());
     site.done("Ann", &["suspend", "1017"]);
-    assert!(keys().contains("suspended = true"));
-    assert!(site.say("Ann", &["key", "1017"]).unwrap_err().contains("reinstate it first"));
-
-    fs::set_permissions(site.path("staff.toml"), fs::Permissions::from_mode(0o644)).unwrap();
-    assert!(site.say("Ann", &["applications"]).unwrap_err().contains("chmod 600"));
+    assert!(only_key().suspended);
+    site.refuses("Ann", &["key", "1017"], "reinstate it first");
 }

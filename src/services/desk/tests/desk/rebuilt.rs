@@ -9,6 +9,7 @@ use rialto_protocol::types::{Side, TRANSFERS_BLOCKED};
 use rialto_site::{eventually, order, prints, succeeds};
 use serde_json::json;
 
+use crate::notes;
 use crate::site::{ADMINS, Site, deposit, outcome, plan};
 
 const RETENTION: &str = "logs.event_segment_mib = 1\nlogs.command_segment_mib = 1\n\
@@ -94,15 +95,8 @@ fn an_action_whose_end_is_in_a_missing_day_is_neither_approved_nor_executed_agai
     let mut site = Site::start(&plan(1).settings(RETENTION));
     let [ann, bob] = ADMINS;
     let [declined, withdrawn] = ["1", "2"].map(|it| site.proposed(ann, &deposit(it)));
-    let add = |site: &Site, action: &str, after: u64, event: &str| {
-        let number: u64 = action.parse().unwrap();
-        let row = json!({
-            "time": after, "action": number, "event": event, "person": "admin2", "step": 0,
-            "request": 0, "subject": "", "text": "", "data": "",
-        });
-        let batch = json!({"after": after, "entries": [row]}).to_string();
-        let part = json!({"batch": after, "offset": 0, "is_last": true, "json": batch});
-        site.writer(1).write(&Write::note(Table::AUDIT, "", &part)).unwrap();
+    let add = |site: &Site, action: &str, after: usize, event: &str| {
+        notes::commit(site, 1, after, &[notes::row(action.parse().unwrap(), event, "admin2")]);
     };
     // The desk must not see the approval before the withdrawal of the next day.
     let config = site.venue.config(1);

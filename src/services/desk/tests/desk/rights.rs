@@ -1,11 +1,10 @@
-//! Rights end when the files say so, and a key never gets more of them than it had.
+//! Rights end when they are withdrawn, and a key never gets more of them than it had.
 
-use std::fs::{self, Permissions};
-use std::os::unix::fs::PermissionsExt as _;
+use std::fs;
 
-use rialto_control_plane::registry::api_keys;
+use rialto_control_plane::registry::{Expect, Table, Write, api_keys};
 use rialto_reports::OpenKey;
-use rialto_site::{eventually, must_say, prints, signal};
+use rialto_site::{eventually, must_say, prints};
 use serde_json::json;
 
 use crate::people::{apply, people};
@@ -17,7 +16,7 @@ fn erase(site: &Site, application: &str) {
 
 #[test]
 fn a_proposal_ends_with_the_right_of_its_proposer() {
-    let mut site = Site::separate();
+    let mut site = Site::new();
     let deposit = |reference| ["deposit", "1001", "1.00", "USD", "--reference", reference];
     let (anns, bobs) = (site.proposed("Ann", &deposit("1")), site.proposed("Bob", &deposit("2")));
     site.hire("Ann", &["compliance"]);
@@ -25,39 +24,43 @@ fn a_proposal_ends_with_the_right_of_its_proposer() {
     site.refuses("Ann", &["approve", &bobs], "Ann does not have the scope treasury");
 
     // Under another name Bob cannot be his own second person.
-    let staff = site.path("staff.toml");
-    fs::write(&staff, fs::read_to_string(&staff).unwrap().replace("Bob", "Robert")).unwrap();
-    site.refuses("Bob", &["approve", &bobs], "Bob no longer has the scope treasury");
-    assert_eq!(site.say("Bob", &["decline", &anns]).unwrap()["state"], "declined");
+    site.operate(1, &["person", "Bob", "--remove"]);
+    site.hire("Robert", &["treasury", "supervision"]);
+    site.refuses("Robert", &["approve", &bobs], "Bob no longer has the scope treasury");
+    assert_eq!(site.say("Robert", &["decline", &anns]).unwrap()["state"], "declined");
     assert_eq!(site.cash(1001), "1000000.0000");
 
-    fs::remove_file(&staff).unwrap();
+    site.operate(1, &["person", "Cy", "--remove"]);
     site.refuses("Cy", &["halt"], "no staff member has this secret");
 }
 
 #[test]
 fn a_trading_key_needs_two_people_where_the_desk_asks_for_it() {
-    let mut site = Site::separate();
+    let mut site = Site::start(&plan(1).settings("desk.four_eyes_keys = true")).with_clerks();
     site.hire("Di", &["compliance"]);
-    site.restart_desk_with(&["--four-eyes-keys"]);
-    let keys = || fs::read_to_string(site.path("keys.toml")).unwrap();
+    let keys = |account| {
+        let rows = api_keys::of_account(&site.registry(1), account).unwrap();
+        rows.into_iter().map(|row| row.value).collect::<Vec<_>>()
+    };
     site.refuses("Ann", &["key", "0"], "there is no account 0");
     let old = site.done("Ann", &["key", "1001", "--read-only"]);
-    let limited = keys() + "networks = [\"192.0.2.0/24\"]\n";
-    fs::write(site.path("keys.toml"), limited.replace("= 1001", "= \"1001\"")).unwrap();
-    site.refuses("Ann", &["key", "1001"], "[[key]] number 1: account must be a number");
-    fs::write(site.path("keys.toml"), &limited).unwrap();
+    let mut limited = keys(1001).remove(0);
+    limited.networks = vec!["192.0.2.0/24".to_owned()];
+    let write = Write::store(Table::API_KEYS, &limited.id, Expect::Any, &limited);
+    site.writer(1).write(&write).unwrap();
 
     let number = site.proposed("Ann", &["key", "1001"]);
     let pending = prints(&mut site.command("Di", &["actions"]));
     let revoked = format!("at the proposal: {}", old["shown"]["id"].as_str().unwrap());
     must_say(&pending, &["a trading key for account 1001, usable from 192.0.2.0/24", &revoked]);
     site.refuses("Ann", &["approve", &number], "another person must approve it");
-    assert_eq!(keys(), limited);
+    assert_eq!(keys(1001), [limited]);
     let shown = &site.done("Di", &["approve", &number])["shown"];
     assert_eq!(shown["networks"], json!(["192.0.2.0/24"]));
-    let secret = shown["secret"].as_str().unwrap();
-    must_say(&keys(), &[secret, "\"trade\"", "networks = [\"192.0.2.0/24\"]"]);
+    let new = keys(1001).remove(0);
+    assert_eq!(new.secret.as_deref(), shown["secret"].as_str());
+    assert!(new.may_trade);
+    assert_eq!(new.networks, ["192.0.2.0/24"]);
 
     // What has changed since the proposal counts.
     let number = site.proposed("Ann", &["key", "1001"]);
@@ -69,9 +72,9 @@ fn a_trading_key_needs_two_people_where_the_desk_asks_for_it() {
     site.refuses("Di", &["approve", &number], "was erased");
 
     let number = site.proposed("Ann", &["admit", &ada, "--account", "1017", "--firm", "ALFA"]);
-    assert!(!keys().contains("account = 1017"));
+    assert!(keys(1017).is_empty());
     assert!(site.done("Di", &["approve", &number])["shown"]["secret"].is_string());
-    assert!(keys().contains("account = 1017"));
+    assert_eq!(keys(1017).len(), 1);
 }
 
 #[test]
@@ -86,40 +89,28 @@ fn an_erased_application_can_only_be_rejected() {
 
 #[test]
 fn sighup_reloads_the_settings_unless_they_are_wrong() {
-    let site = Site::separate();
-    let reload = |site: &Site, file: &str, text: &str, logged: &str| {
-        fs::write(site.path(file), text).unwrap();
-        signal(site.desk().id(), "HUP");
-        eventually(logged, || site.desk().log_text().contains(logged));
-    };
+    let site = Site::new();
     let ada = apply(&site, "Ada");
-    reload(&site, "people.key", "c0ffee", "people.key: a key has 64 hexadecimal digits");
+    let key_file = site.path("people.key");
+    site.venue.configure(1, &format!("desk.applications_key = '{key_file}'"));
+    let reload = |key: &str| {
+        fs::write(&key_file, key).unwrap();
+        site.venue.signal(1, "HUP");
+    };
+    reload("c0ffee");
+    eventually("the desk refuses the key", || {
+        site.venue.log_text(1).contains("a key has 64 hexadecimal digits")
+    });
     assert_eq!(site.say("Ann", &["application", &ada]).unwrap()["personal"]["name"], "Ada");
-    reload(&site, "people.key", &OpenKey::generate().reveal(), "settings reloaded");
+
+    let key = OpenKey::generate();
+    reload(&key.reveal());
+    eventually("the desk publishes the new key", || {
+        let published = site.registry(1).get::<String>(Table::FACTS, "applications-key");
+        published.unwrap().unwrap().value == key.seal_key().to_string()
+    });
     let bob = apply(&site, "Bob");
     assert_eq!(site.say("Ann", &["application", &bob]).unwrap()["personal"]["name"], "Bob");
-
-    // A hash that has lost a digit keeps a desk from starting, but not the others from working.
-    let mut staff = fs::read_to_string(site.path("staff.toml")).unwrap();
-    staff.remove(staff.find("sha256 = \"").unwrap() + 10);
-    let fault = "staff.toml: [[person]] number 1: name must not be empty, and sha256 must have 64";
-    reload(&site, "staff.toml", &staff, fault);
-    must_say(&site.second_desk(), &[fault]);
-    site.refuses("Ann", &["actions"], "no staff member has this secret");
-    site.done("Cy", &["halt"]);
-}
-
-#[test]
-fn a_new_file_of_keys_is_readable_only_by_a_group_that_its_directory_was_made_for() {
-    let site = Site::separate();
-    let keys = site.path("keys.toml");
-    for (directory, file) in [(0o2770, 0o640), (0o770, 0o600), (0o2775, 0o600), (0o2700, 0o600)] {
-        fs::set_permissions(site.venue.directory(1), Permissions::from_mode(directory)).unwrap();
-        site.done("Ann", &["key", "1001"]);
-        let mode = fs::metadata(&keys).unwrap().permissions().mode();
-        assert_eq!(mode & 0o777, file, "in a directory of mode {directory:o}");
-        fs::remove_file(&keys).unwrap();
-    }
 }
 
 #[test]

@@ -5,23 +5,23 @@ use std::fs;
 use std::net::SocketAddr;
 use std::process::{Command, Output};
 
-use rialto::cli::market::Administration;
-use rialto::types::PortName;
+use rialto::cli::market::{Administration, Outcome};
 use rialto::types::command::Command as Logged;
+use rialto_client::{Credentials, SessionClient};
+use rialto_config::secrets::load_cluster_key;
 use rialto_config::venue::{Endpoint, Program};
-use rialto_control_plane::registry::{Grant, Registry, Writer};
-use rialto_event_store::{Cursor, Reader};
+use rialto_control_plane::registry::{Grant, Registry, Role, Writer};
+use rialto_event_store::Reader;
 use rialto_protocol::types::event::Event;
-use rialto_reports::{Filter, Location, OpenKey, Question, Reporter, Reports};
-use rialto_site::{Running, Venue, VenuePlan, must_say, wait_for};
+use rialto_protocol::types::{Line, PortName, SessionId};
+use rialto_reports::{Filter, Location, Question, Reporter, Reports};
+use rialto_site::{SOON, Venue, VenuePlan, must_say, wait_for};
 use serde_json::Value;
 
 /// The first staff of a venue, who have all scopes.
 pub(crate) const ADMINS: [&str; 2] = ["admin1", "admin2"];
 
 pub(crate) struct Site {
-    /// The desk, if it is no companion.
-    separate: Option<Running>,
     secrets: HashMap<&'static str, String>,
     pub(crate) venue: Venue,
 }
@@ -55,16 +55,7 @@ impl Site {
     pub(crate) fn start(plan: &VenuePlan) -> Self {
         let venue = Venue::start(plan);
         let secrets = ADMINS.map(|it| (it, fs::read_to_string(venue.staff_secret(it)).unwrap()));
-        Self { separate: None, secrets: secrets.into(), venue }
-    }
-
-    /// With a separate desk, which keeps staff, keys and audit in files.
-    pub(crate) fn separate() -> Self {
-        let venue = Venue::start(&VenuePlan::bare_node());
-        fs::write(venue.path("people.key"), OpenKey::generate().reveal()).unwrap();
-        let mut site = Self { separate: None, secrets: HashMap::new(), venue }.with_clerks();
-        site.start_desk();
-        site
+        Self { secrets: secrets.into(), venue }
     }
 
     pub(crate) fn with_clerks(mut self) -> Self {
@@ -76,56 +67,14 @@ impl Site {
 
     /// Adds a person to the staff, or replaces the person's scopes and secret.
     pub(crate) fn hire(&mut self, who: impl Who, scopes: &[&str]) {
-        let ((host, name), staff) = (who.on_host(), self.path("staff.toml"));
+        let (host, name) = who.on_host();
         let mut words = vec!["person", name];
         words.extend(scopes.iter().flat_map(|scope| ["--scope", scope]));
-        if self.venue.config(host).venue().is_none() {
-            words.extend(["--staff", &staff]);
-        }
         self.secrets.insert(name, self.operate(host, &words));
     }
 
     pub(crate) fn path(&self, name: &str) -> String {
         self.venue.path(name)
-    }
-
-    fn desk_command(&self) -> Command {
-        let mut command = self.program(1, &["serve", "--listen=127.0.0.1:0", "--port=OPER01"]);
-        command.arg("--secrets").arg(self.venue.secrets());
-        for (option, file) in [
-            ("--config", "node.toml"),
-            ("--staff", "staff.toml"),
-            ("--journal", "desk.db"),
-            ("--applications", "applications.db"),
-            ("--applications-key", "people.key"),
-            ("--api-keys", "keys.toml"),
-        ] {
-            command.args([option, &self.path(file)]);
-        }
-        command
-    }
-
-    pub(crate) fn start_desk(&mut self) {
-        self.restart_desk_with(&[]);
-    }
-
-    /// Starts the separate desk again with more options.
-    pub(crate) fn restart_desk_with(&mut self, options: &[&str]) {
-        self.kill_desk();
-        self.separate = Some(self.venue.start_beside("desk", self.desk_command().args(options)));
-    }
-
-    pub(crate) fn desk(&self) -> &Running {
-        self.separate.as_ref().unwrap()
-    }
-
-    pub(crate) fn kill_desk(&mut self) {
-        self.separate = None;
-    }
-
-    /// The output of a second desk that is started with the same files.
-    pub(crate) fn second_desk(&self) -> String {
-        outcome(&mut self.desk_command()).unwrap_err()
     }
 
     /// `rialto desk` on a host.
@@ -149,7 +98,6 @@ impl Site {
         let (host, name) = who.on_host();
         let mut command = self.program(host, words);
         command.env("RIALTO_DESK_SECRET", self.secrets.get(name).map_or("none", |it| it));
-        command.args(self.separate.iter().map(|it| format!("--desk={}", it.address().unwrap())));
         command
     }
 
@@ -254,14 +202,17 @@ impl Site {
         count
     }
 
-    /// The sequence of the newest event.
-    pub(crate) fn last_event(&self) -> u64 {
-        let mut events = Reader::open(&self.venue.logs(1).join("events")).unwrap();
-        while events.next_frame().unwrap().is_some() {}
-        Cursor::of(&events).unwrap().unwrap().sequence
+    /// Sends a command through the desk's own port, with this request number.
+    pub(crate) fn send_as_desk(&self, host: u32, command: &[Line], request: u64) -> Outcome {
+        let key = load_cluster_key(&self.venue.config(host).control().cluster_key_file).unwrap();
+        let (port, secret) = Grant::of(&key, Role::Desk).command_login().unwrap();
+        let credentials = Credentials::new(&port.text(), &secret.reveal()).unwrap();
+        let login = SessionClient::login(self.admin(host), credentials, SessionId::BLANK, 0, SOON);
+        let node = Administration::new(&self.venue.config_file(host), port, "".as_ref()).unwrap();
+        node.send_in(&mut login.unwrap(), command, request).unwrap()
     }
 
-    /// A separate desk's port, used by another program.
+    /// The operator's port on host 1.
     pub(crate) fn operator(&self) -> Administration {
         let port = PortName::new("OPER01").unwrap();
         Administration::new(&self.venue.config_file(1), port, &self.venue.secrets()).unwrap()
