@@ -12,9 +12,10 @@ use rialto::agent::real_time;
 use rialto_site::http::{Answer, Caller};
 use rialto_site::{Venue, credentials};
 
+use super::args::OrderFlow;
 use super::flow::Flow;
-use super::site::{FIX_FIRM, OUCH_FIRMS, REST_FIRM, TIMEOUT, account, port, retry};
-use super::{Args, Failure, failure};
+use super::venue::{FIX_FIRM, OUCH_FIRMS, REST_FIRM, TIMEOUT, account, port, retry};
+use super::{Failure, failure};
 use crate::error::BenchError;
 use crate::fix::client::Client;
 use crate::harness::distribution::Distribution;
@@ -85,7 +86,7 @@ fn due(order: u64, rate: u64) -> Duration {
 
 pub(super) fn ouch(
     sessions: Vec<(u32, Session<KernelWire>)>,
-    args: &Args,
+    day: OrderFlow,
     progress: &Progress,
 ) -> Result<Distribution, Failure> {
     let flows =
@@ -101,13 +102,13 @@ pub(super) fn ouch(
         Ok::<_, Failure>(!progress.is_over.load(Relaxed))
     };
     let (mut sent, mut turn) = (0, 0);
-    while poll(&mut flows)? && progress.orders.load(Relaxed) < args.orders {
+    while poll(&mut flows)? && progress.orders.load(Relaxed) < day.orders {
         let now = start.elapsed();
-        while due(sent, args.rate) <= now
+        while due(sent, day.rate) <= now
             && flows[turn].pending.len() < IN_FLIGHT_MAX
             && !progress.must_wait.load(Relaxed)
         {
-            flows[turn].send(start + due(sent, args.rate));
+            flows[turn].send(start + due(sent, day.rate));
             (sent, turn) = (sent + 1, (turn + 1) % flows.len());
         }
     }

@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 use rialto::wire::soup;
 
 use super::orders::{Answer, Orders, Request};
-use super::site::{OUCH_FIRMS, TIMEOUT};
+use super::venue::{OUCH_FIRMS, TIMEOUT};
 use super::{Failure, failure};
 use crate::harness::nanos;
 use crate::wire::ways::Wire;

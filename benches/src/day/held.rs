@@ -13,20 +13,25 @@ use rialto_runtime::sys::scheduling::{ThreadTimes, threads_of};
 use rialto_site::{Venue, process};
 use serde_json::{Value, json};
 
+use super::args::{Backend, HeldLoads, VenueOptions};
 use super::flow::Flow;
+use super::processes::POLL_INTERVAL;
 use super::report::line;
 use super::schedule::{Brokers, Held, Load, Schedule};
+use super::search::{Carried, TRIAL_SECONDS, search};
 use super::sessions::Sessions;
-use super::site::{TIMEOUT, last_warnings, port, start_held};
 use super::threads::{self, Cost, Threads};
-use super::{Args, Backend, Failure, POLL_INTERVAL, Transport, brokers, failure};
+use super::venue::{TIMEOUT, last_warnings, port, start_held};
+use super::{Failure, brokers, check_disk, day_failed, failure};
 use crate::commit::cost::{Calls, cpu_ns, lacks_counting};
+use crate::commit::setup::Transport;
+use crate::error::BenchError;
 use crate::fix::client::Client;
 use crate::harness::distribution::Distributions;
 use crate::harness::figures::{Better, Figure, Figures, float, hundredths, rounded};
 use crate::harness::host::Host;
 use crate::harness::outcome::Outcome;
-use crate::harness::{nanos_since, plot, scratch};
+use crate::harness::{Common, nanos_since, plot, scratch};
 
 const PERCENTILES: [(&str, f64); 5] =
     [("p50", 0.5), ("p90", 0.9), ("p99", 0.99), ("p99.9", 0.999), ("p99.99", 0.9999)];
@@ -35,11 +40,21 @@ const WARM_UP: Duration = Duration::from_secs(1);
 const IDLE: Duration = Duration::from_secs(3);
 /// The time for which system calls are counted.
 const COUNTING: Duration = Duration::from_millis(500);
-/// The longest first try of a rate, in seconds.
-pub(super) const TRIAL_SECONDS: u64 = 2;
-/// The search ends within this part of the rate, and tries no rate below the least.
-const SEARCH_DIVISOR: u64 = 10;
-const RATE_MIN: u64 = 100;
+/// The orders a second for which a search of the highest rate needs disk space.
+const SEARCH_RATE: u64 = 150_000;
+
+/// The benchmark of held loads.
+pub(super) struct HeldRates<'a> {
+    pub(super) venue: &'a VenueOptions,
+    pub(super) loads: &'a HeldLoads,
+    /// How long each load is held.
+    pub(super) seconds: u64,
+    pub(super) backends: &'a [Backend],
+    /// The transport between three hosts; `None` for a lone host.
+    pub(super) transport: Option<Transport>,
+    /// The file for a plot of the latencies.
+    pub(super) plot: Option<&'a Path>,
+}
 
 /// The results. With several backends, each one's names begin with `prefix`.
 #[derive(Default)]
@@ -69,25 +84,53 @@ struct Market<'a> {
     has_singles: bool,
 }
 
-pub(super) fn run(args: &Args, folder: &Path, host: &Host) -> Result<Outcome, Failure> {
-    let (mut report, mut json) = (Report::default(), Value::Null);
+impl HeldRates<'_> {
+    pub(super) fn run(&self, options: &Common) -> Result<Outcome, BenchError> {
+        if self.backends.contains(&Backend::Memif) && self.transport.is_some() {
+            let why = "memif links the brokers to one host: with --transport, use --backend dpdk";
+            return Err(BenchError::Hosts(why.to_owned()));
+        }
+        check_disk(&self.venue.disk, self.venue.bytes_for(self.orders_max()))?;
+        if self.backends.contains(&Backend::Dpdk) && options.inside.is_none() {
+            return crate::wire::in_lab();
+        }
+        let host = Host::probe(&[])?;
+        let folder = scratch(&self.venue.disk, "day")?;
+        measure_backends(self, folder.path(), &host).map_err(|why| day_failed(&why, ""))
+    }
+
+    /// An estimate of the orders that all hosts together store.
+    fn orders_max(&self) -> u64 {
+        let hosts = if self.transport.is_some() { 3 } else { 1 };
+        let fixed_rates = hosts * self.loads.hold.iter().sum::<u64>();
+        let has_open_rate = self.loads.highest || self.loads.one_in_flight;
+        self.seconds * (fixed_rates + if has_open_rate { SEARCH_RATE } else { 0 })
+    }
+}
+
+fn measure_backends(bench: &HeldRates<'_>, folder: &Path, host: &Host) -> Result<Outcome, Failure> {
+    let mut report = Report::default();
+    let mut json = Value::Null;
     let memory = scratch("/dev/shm", "day").map_err(failure)?;
     // A process can open a DPDK port only once.
-    let backends = BTreeSet::from_iter(args.backend.clone());
+    let backends: BTreeSet<_> = bench.backends.iter().copied().collect();
     for &backend in &backends {
-        let (name, mut place) = (format!("{backend:?}").to_lowercase(), &mut json);
+        let name = format!("{backend:?}").to_lowercase();
+        let mut place = &mut json;
         if backends.len() > 1 {
-            (report.prefix, place) = (format!("{name}."), &mut place[name]);
+            report.prefix = format!("{name}.");
+            place = &mut place[name];
         }
-        let venue = start_held(args, backend, [folder, memory.path()])?;
-        let brokers = measure(args, backend, &venue, &mut report)
+        let venue = start_held(bench, backend, folder, memory.path())?;
+        let brokers = measure(bench, backend, &venue, &mut report)
             .map_err(|why| format!("{why}\n{}", last_warnings(&venue.log_text(1))))?;
         // The node ends first, as the shared memory is the brokers'.
         drop((venue, brokers));
         *place = report.json.take();
     }
-    (json["host"], json["seconds"]) = (json!(host), json!(args.seconds));
-    if let Some(path) = &args.plot {
+    json["host"] = json!(host);
+    json["seconds"] = json!(bench.seconds);
+    if let Some(path) = bench.plot {
         let is_shown = |name: &str| matches!(name.rsplit('.').next(), Some("ouch" | "echo"));
         let shown = report.times.iter().filter(|(name, _)| is_shown(name)).cloned().collect();
         fs::write(path, plot::percentiles(&shown, "Latency at fixed rates", &host.line()))?;
@@ -97,30 +140,30 @@ pub(super) fn run(args: &Args, folder: &Path, host: &Host) -> Result<Outcome, Fa
 }
 
 fn measure(
-    args: &Args,
+    bench: &HeldRates<'_>,
     backend: Backend,
     venue: &Venue,
     report: &mut Report,
 ) -> Result<Brokers, Failure> {
     let (fix, rest) = brokers::connect(venue, &brokers::caller(venue)?)?;
     let node_spins = venue.config(1).placement().idle == Idle::Spin;
-    let length = IDLE.min(Duration::from_secs(args.seconds) / 2);
+    let length = IDLE.min(Duration::from_secs(bench.seconds) / 2);
     let (idle, _) = account(venue.id(1), &Schedule::new(Load::Rate(0), Duration::ZERO, length))?;
-    report.introduce(args, backend, node_spins, &idle["cpu_percent"])?;
+    report.introduce(bench, backend, node_spins, &idle["cpu_percent"])?;
     let sessions = Sessions::connect(backend, venue)?;
     let brokers = Brokers { sessions, fix, rest: (rest, 0), node_spins };
-    let mut market = Market { venue, brokers, has_singles: args.singles };
+    let mut market = Market { venue, brokers, has_singles: bench.loads.singles };
 
-    let single = args.one_in_flight.then(|| ("one_in_flight".to_owned(), Load::OneInFlight));
-    let rates = args.hold.iter().map(|&rate| (rate.to_string(), Load::Rate(rate)));
+    let single = bench.loads.one_in_flight.then(|| ("one_in_flight".to_owned(), Load::OneInFlight));
+    let rates = bench.loads.hold.iter().map(|&rate| (rate.to_string(), Load::Rate(rate)));
     for (key, load) in single.into_iter().chain(rates) {
-        report.add(&key, load, market.step(load, args.seconds)?)?;
+        report.add(&key, load, market.step(load, bench.seconds)?)?;
         market.count_calls(&key, load, report)?;
     }
-    if args.highest {
-        market.highest(args.seconds, report)?;
+    if bench.loads.highest {
+        market.highest(bench.seconds, report)?;
     }
-    if args.first_logon {
+    if bench.loads.first_logon {
         market.brokers.sessions.flows.iter_mut().try_for_each(Flow::log_out)?;
         let start = Instant::now();
         Client::log_on(venue, &port(0))?;
@@ -195,7 +238,7 @@ impl Market<'_> {
             Ok(keeps_up.then_some(step))
         })?;
         report.json["search"] = json!(tried);
-        let Some((rate, step)) = found else {
+        let Some(Carried { rate, result: step }) = found else {
             return Ok(writeln!(report.text, "\nOUCH, FIX and REST kept up with no rate.")?);
         };
         report.json["highest_per_s"] = json!(rate);
@@ -203,39 +246,6 @@ impl Market<'_> {
         report.figures.insert(format!("{}highest_per_s", report.prefix), figure);
         report.add("highest", Load::Trial(rate), step)
     }
-}
-
-/// The highest rate for which `hold` has a result after `seconds` seconds. Short trials double it
-/// from a quarter of the `full` load, and bisect. It then descends until a rate holds all the time.
-pub(super) fn search<T>(
-    full: u64,
-    seconds: u64,
-    mut hold: impl FnMut(u64, u64) -> Result<Option<T>, Failure>,
-) -> Result<Option<(u64, T)>, Failure> {
-    let (mut low, mut high, mut best) = (0, RATE_MIN.max(full / 4), None);
-    while let Some(result) = hold(high, seconds.min(TRIAL_SECONDS))? {
-        (low, best, high) = (high, Some((high, result)), 2 * high);
-    }
-    while high >= 2 * RATE_MIN && high - low > high / SEARCH_DIVISOR {
-        let rate = low.midpoint(high);
-        match hold(rate, seconds.min(TRIAL_SECONDS))? {
-            Some(result) => (low, best) = (rate, Some((rate, result))),
-            None => high = rate,
-        }
-    }
-    if seconds <= TRIAL_SECONDS {
-        return Ok(best);
-    }
-    // The steps grow, because each failure can take the whole time.
-    for tenths in 1..SEARCH_DIVISOR {
-        if low >= RATE_MIN
-            && let Some(result) = hold(low, seconds)?
-        {
-            return Ok(Some((low, result)));
-        }
-        low -= low * tenths / SEARCH_DIVISOR;
-    }
-    Ok(None)
 }
 
 impl Step {
@@ -266,7 +276,7 @@ impl Step {
 impl Report {
     fn introduce(
         &mut self,
-        args: &Args,
+        bench: &HeldRates<'_>,
         backend: Backend,
         spins: bool,
         idle: &Value,
@@ -278,7 +288,7 @@ impl Report {
             Backend::Memif => "net_memif: no kernel, but also no card, bus or wire",
         };
         writeln!(self.text, "\nOUCH, feed and echo go over {network}.")?;
-        if let Some(transport) = args.transport {
+        if let Some(transport) = bench.transport {
             self.json["replication_backend"] = json!("kernel");
             self.text += match transport {
                 Transport::Aeron => "Aeron has kernel sockets, for replication and its feed.\n",
@@ -379,18 +389,6 @@ fn account(node: u32, schedule: &Schedule) -> Result<(Value, [u64; 2]), Failure>
 mod tests {
     use super::*;
     use crate::harness::distribution::Distribution;
-
-    #[test]
-    fn the_search_ends_with_a_rate_that_has_held_for_the_whole_time() {
-        let highest = |seconds, [short, long]: [u64; 2]| {
-            let most = |seconds| if seconds > TRIAL_SECONDS { long } else { short };
-            search(200_000, seconds, |rate, time| Ok((rate <= most(time)).then_some(time))).unwrap()
-        };
-        assert_eq!(highest(2, [130_000, 0]), Some((125_000, 2)));
-        assert_eq!(highest(2, [310_000, 0]), Some((300_000, 2)));
-        assert_eq!(highest(60, [130_000, 120_000]), Some((112_500, 60)));
-        assert_eq!([highest(60, [130_000, 0]), highest(60, [0, 0]), highest(1, [0, 0])], [None; 3]);
-    }
 
     #[test]
     fn a_run_that_counted_nothing_has_no_figure() {

@@ -17,7 +17,7 @@ use rialto::wire::ouch::{
 use rialto::wire::soup::{self, Packet};
 
 use super::Failure;
-use super::site::{ACCOUNTS, OUCH_FIRMS, SYMBOLS, account, symbol};
+use super::venue::{ACCOUNTS, OUCH_FIRMS, SYMBOLS, account, symbol};
 
 /// Places for the resting orders of all sessions. About half are taken: 200 orders a book.
 const PLACES: usize = 40_000;

@@ -12,7 +12,7 @@ use rialto_site::process::{companions, cpu_ns, field, is_running, of_threads, re
 use rialto_site::{output, signal};
 
 use super::Failure;
-use super::site::{Site, retry, start_node};
+use super::venue::{SubscribedVenue, retry, start_node};
 use crate::harness::nanos;
 
 /// The interval at which waiting loops poll.
@@ -87,16 +87,17 @@ fn settle(
 }
 
 impl Processes {
-    pub(super) fn of(site: &Site) -> Result<Self, Failure> {
-        let own = [("node", site.venue.id(1)), ("subscriber", site.subscriber.id())];
-        let all =
-            companions(site.venue.id(1)).into_iter().chain(own.map(|it| (it.0.to_owned(), it.1)));
+    pub(super) fn of(subscribed: &SubscribedVenue) -> Result<Self, Failure> {
+        let own = [("node", subscribed.venue.id(1)), ("subscriber", subscribed.subscriber.id())];
+        let all = companions(subscribed.venue.id(1))
+            .into_iter()
+            .chain(own.map(|it| (it.0.to_owned(), it.1)));
         let begin = |(name, id)| {
             let (cpu_ns, written_bytes) = (cpu_ns(id), written_bytes(id));
             let measured = Measured { cpu_ns, written_bytes, ..Measured::default() };
             (name, Process { id, measured, ..Process::default() })
         };
-        let counters = CounterReader::open(&site.venue.logs(1))?;
+        let counters = CounterReader::open(&subscribed.venue.logs(1))?;
         Ok(Self {
             all: all.filter(|it| is_running(it.1)).map(begin).collect(),
             counters,
@@ -167,25 +168,28 @@ impl Processes {
         Ok(())
     }
 
-    pub(super) fn restart_node(&mut self, site: &mut Site) -> Result<(), Failure> {
+    pub(super) fn restart_node(&mut self, subscribed: &mut SubscribedVenue) -> Result<(), Failure> {
         let start = Instant::now();
-        start_node(&mut site.venue)?;
+        start_node(&mut subscribed.venue)?;
         let node = self.all.get_mut("node").ok_or("no node")?;
-        (node.id, node.measured.restart_ns) = (site.venue.id(1), Some(nanos(start.elapsed())));
+        (node.id, node.measured.restart_ns) =
+            (subscribed.venue.id(1), Some(nanos(start.elapsed())));
         for (name, process) in self.companions() {
-            process.id = successor(site.venue.id(1), name, process.id)?;
+            process.id = successor(subscribed.venue.id(1), name, process.id)?;
         }
         Ok(())
     }
 
     /// Ends the day, and waits until it is archived and reconciled.
-    pub(super) fn close(&mut self, site: &Site) -> Result<(), Failure> {
+    pub(super) fn close(&mut self, subscribed: &SubscribedVenue) -> Result<(), Failure> {
         let ids: Vec<_> = self.companions().map(|(_, process)| process.id).collect();
         settle(&ids, || Ok(()))?;
         let before: Vec<_> = ids.iter().copied().map(cpu_ns).collect();
-        output(&mut site.venue.command(1, &["market", "day-end"]))?;
+        output(&mut subscribed.venue.command(1, &["market", "day-end"]))?;
         let busy = settle(&ids, || Ok(()))?;
-        retry(|| Ok((site.archived() > 0).then_some(()).ok_or("the day was not archived")?))?;
+        retry(|| {
+            Ok((subscribed.archived() > 0).then_some(()).ok_or("the day was not archived")?)
+        })?;
         for ((_, Process { id, measured, .. }), before) in self.companions().zip(before) {
             measured.close_ns = Some(busy[id]);
             measured.close_cpu_ns = cpu_ns(*id).saturating_sub(before);

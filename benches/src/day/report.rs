@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use serde_json::{Value, json};
 
-use super::Args;
+use super::one_day::OneDay;
 use super::processes::Measured;
 use crate::harness::distribution::Distributions;
 use crate::harness::figures::{Better, Figure, Figures, float, hundredths};
@@ -66,14 +66,14 @@ impl Day {
         ]
     }
 
-    pub(super) fn outcome(self, args: &Args, host: &Host) -> Outcome {
+    pub(super) fn outcome(self, bench: &OneDay<'_>, host: &Host) -> Outcome {
         let Self { orders, cancels, feed_messages, .. } = self;
         let (seconds, mut figures) = (self.trading.as_secs_f64(), Figures::new());
         let rate = (float(orders) / seconds).round();
         let mut json = json!({
             "host": host, "orders": orders, "cancels": cancels, "feed_messages": feed_messages,
-            "rate": args.rate, "achieved_per_s": rate, "trading_s": hundredths(seconds),
-            "dropped_segments": args.drop_segments, "stored_bytes": self.stored,
+            "rate": bench.flow.rate, "achieved_per_s": rate, "trading_s": hundredths(seconds),
+            "dropped_segments": bench.venue.drop_segments, "stored_bytes": self.stored,
         });
         let mut lines = vec![
             format!(
@@ -104,7 +104,7 @@ impl Day {
         }
         let stored = self.stored.iter().map(|(part, bytes)| format!("{part} {}", bytes >> 20));
         lines.push(format!("\nStored MiB: {}.", stored.collect::<Vec<_>>().join(", ")));
-        if args.drop_segments {
+        if bench.venue.drop_segments {
             lines.push(
                 "Old segments were dropped; no reporter, archive, desk or restart.".to_owned(),
             );

@@ -12,9 +12,10 @@ use std::time::{Duration, Instant};
 use rialto_runtime::sys::scheduling::{CoreSet, thread_id};
 use rialto_site::output;
 
+use super::Failure;
 use super::brokers::{FIX_SHARE, REST_SHARE, Rest};
+use super::processes::POLL_INTERVAL;
 use super::sessions::{Pass, Sessions};
-use super::{Failure, POLL_INTERVAL};
 use crate::fix::client::Client;
 use crate::harness::distribution::{Distribution, Distributions};
 use crate::harness::{nanos, nanos_since};

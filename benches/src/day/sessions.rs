@@ -12,11 +12,13 @@ use rialto_runtime::sys::epoll::Epoll;
 use rialto_runtime::sys::wait::readable;
 use rialto_site::Venue;
 
+use super::args::Backend;
 use super::brokers::{IN_FLIGHT_MAX, log_in};
 use super::flow::Flow;
+use super::processes::POLL_INTERVAL;
 use super::schedule::{Load, Schedule};
-use super::site::{BROKERS, ECHO_PORTS, OUCH_FIRMS, TIMEOUT, order_entry};
-use super::{Backend, Failure, POLL_INTERVAL, failure};
+use super::venue::{BROKERS, ECHO_PORTS, OUCH_FIRMS, TIMEOUT, order_entry};
+use super::{Failure, failure};
 use crate::harness::distribution::{Distribution, Distributions};
 use crate::harness::figures::float;
 use crate::harness::nanos;
@@ -68,7 +70,7 @@ impl Sessions {
     fn over_memif(venue: &Venue) -> Result<Self, Failure> {
         use crate::wire::ways::{DpdkFeed, DpdkWire, open};
 
-        let device = super::site::memif("client");
+        let device = super::venue::memif("client");
         let host = open(&device, BROKERS, order_entry(venue)).map_err(failure)?;
         host.borrow_mut().subscribe(venue.feed());
         let mut port = crate::wire::client::FREE_PORT;

@@ -27,7 +27,7 @@ use crate::harness::floors::Stop;
 const FILE_MIB: u64 = 64;
 /// About what a request takes in the command log.
 const REQUEST_BYTES: usize = 128;
-/// A pass sends no more when a request has waited this long, as the load generator's does.
+/// A pass stops sending when a request has waited this long, as a pass of the load generator does.
 const WAIT_MAX: Nanos = Nanos::SECOND;
 
 /// Where the requests come from.
@@ -45,7 +45,7 @@ pub(super) struct BareWrites<'a> {
     cores: &'a SpinningCores,
 }
 
-/// The number of requests that have passed each step. Only one thread raises each.
+/// The number of requests that have passed each step. Each count has a single writer.
 #[derive(Default)]
 struct Progress {
     sent: Count,
@@ -134,7 +134,7 @@ fn on_core<T>(
     if !pin(core) {
         return Err(io::Error::other(format!("cannot pin a thread to core {core}")));
     }
-    // The load generator and the node's threads have them too.
+    // The load generator and the node's threads use short time slices too.
     prefer_short_slices();
     work()
 }
@@ -184,7 +184,8 @@ fn generate_beside_writer(mut requests: Requests, progress: &Progress) -> Distri
     requests.times
 }
 
-/// The order thread between a generator and the writing thread.
+/// Stands in for the order thread: passes requests to the writing thread, and its confirmations
+/// back to the generator.
 fn relay_until_over(progress: &Progress, writer: &Thread) {
     let mut appended = 0;
     let mut answered = 0;
@@ -234,7 +235,7 @@ impl Requests {
         self.sent > before
     }
 
-    /// Records the times of the first `answered` requests, as far as they still wait.
+    /// Records the latencies of newly answered requests. `answered` counts all answers so far.
     fn take_answers(&mut self, answered: usize) {
         let new = self.waiting.len() - (self.sent - answered);
         if new > 0 {

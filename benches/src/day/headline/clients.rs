@@ -14,7 +14,7 @@ use rialto_site::{Venue, credentials};
 
 use super::SESSIONS;
 use crate::day::orders::{Answer, Orders, Request};
-use crate::day::site::{BROKERS, ECHO_PORTS, order_entry, session_port};
+use crate::day::venue::{BROKERS, ECHO_PORTS, order_entry, session_port};
 use crate::day::{Failure, failure};
 use crate::wire::client::{FREE_PORT, login_when_open};
 use crate::wire::ways::{DpdkWire, host_on};
@@ -26,7 +26,7 @@ pub(super) struct Clients {
     host: ManuallyDrop<ClientHost<DpdkDevice>>,
     /// The sessions with the exchange, followed by as many with the echo.
     sessions: Vec<Session>,
-    /// The session of each connection. A refused login has left one without.
+    /// The index in `sessions` for each connection; `None` for that of a refused login.
     by_connection: Vec<Option<usize>>,
     feed: FeedOrder,
     /// The orders and replaces that await their answers.
@@ -64,7 +64,7 @@ struct Session {
     orders: Orders,
     /// Packets that the connection has not taken yet.
     unsent: Vec<u8>,
-    /// Bytes that are no whole packet yet.
+    /// Received bytes that do not form a whole packet yet.
     received: Vec<u8>,
     sent_bytes: u64,
     echoed_bytes: u64,
@@ -72,7 +72,8 @@ struct Session {
 }
 
 struct Pending {
-    /// The order's number. For an echo, the bytes of the session up to the packet's end.
+    /// Identifies the answer: the order's number, or for an echo the offset of the packet's end in
+    /// the session's byte stream.
     key: u64,
     times: Times,
 }
@@ -128,7 +129,7 @@ impl Clients {
         self.feed.counters().missing
     }
 
-    /// Prepares the request that `write` takes from the session with this number.
+    /// Prepares a request of the session with this number. `write` generates and encodes it.
     pub(super) fn prepare(
         &mut self,
         target: Target,
@@ -147,7 +148,7 @@ impl Clients {
         Prepared { session, request, length, bytes }
     }
 
-    /// Whether the request's connection has taken all that was sent before.
+    /// Whether the request's connection has room: TCP has accepted all its earlier bytes.
     pub(super) fn can_send(&mut self, prepared: &Prepared) -> bool {
         let session = &mut self.sessions[prepared.session];
         session.queue_unsent(&mut self.host);

@@ -22,7 +22,7 @@ use crate::harness::figures::float;
 pub(super) enum Load {
     /// This many requests a second, cancels included, as a Poisson process.
     Requests(u64),
-    /// As many as are answered.
+    /// A closed loop: [`IN_FLIGHT`] orders are unanswered at all times.
     Full,
 }
 
@@ -44,18 +44,18 @@ pub(super) struct Pass {
     pub(super) took: Nanos,
     /// From when a request was due until its answer.
     pub(super) from_due: Distribution,
-    /// The part of `from_due` that no pause of the generator has delayed.
+    /// As `from_due`, but only of the requests that no pause of the generator has delayed.
     pub(super) undisturbed: Distribution,
-    /// From when it was due until it was sent.
+    /// From when a request was due until it was sent.
     pub(super) lateness: Distribution,
-    /// Whether the venue has kept up, and why not.
+    /// The measurements that decide whether the venue has kept up.
     pub(super) delays: Delays,
 }
 
-/// The requests that are prepared before they are due. A fill cannot change them any more, so a
-/// longer queue would cancel more orders that are gone.
+/// The number of requests that are prepared before they are due. A prepared request ignores later
+/// fills, so with a longer queue more cancels would name orders that are already filled.
 const AHEAD: usize = 256;
-/// The requests that one duty cycle sends, each in a frame of its own.
+/// The most requests that one duty cycle sends, each in a frame of its own.
 const BURST_MAX: usize = 8;
 /// The unanswered orders at full load. They keep the node busy while the generator has lost its
 /// core, and with their cancels they fit into the port's ring.
@@ -64,7 +64,7 @@ const IN_FLIGHT: usize = 2_048;
 const LATENESS_MAX: Nanos = Nanos::SECOND;
 /// The timeout for an answer.
 const SILENCE_MAX: Nanos = Nanos::from_secs(60);
-/// The times of a request that counts in no figure.
+/// Marks a request that is left out of all figures.
 const NOT_TIMED: Times = Times { due: Nanos::MAX, sent: Nanos::MAX };
 
 /// Sends `load` to `target` for the time `length`, and waits for all answers.
@@ -248,8 +248,8 @@ impl Generator<'_> {
         Ok(())
     }
 
-    /// Ends each session's requests with an order that is not timed, and that is certain to be
-    /// answered.
+    /// Waits for all answers. The replace of a filled order gets none, so each session sends a last,
+    /// untimed order, whose answer shows that no earlier one is still to come.
     fn await_answers(&mut self) -> Result<(), Failure> {
         for session in 0..SESSIONS {
             let last = self.clients.prepare(self.target, session, Orders::immediate);
@@ -273,7 +273,8 @@ struct Pauses {
 }
 
 impl Pauses {
-    /// A duty cycle takes under a microsecond, and a timer interrupt a few.
+    /// A duty cycle of this length counts as a pause. A normal one takes under a microsecond, and a
+    /// timer interrupt adds a few.
     const PAUSE_MIN: Nanos = Nanos::from_micros(25);
 
     fn begin_cycle(&mut self, now: Nanos) {
@@ -288,7 +289,7 @@ impl Pauses {
         self.calm_since.get_or_insert(now);
     }
 
-    /// Whether no pause has touched a request that is answered in this duty cycle.
+    /// Whether a request that is answered in this duty cycle was delayed by no pause.
     fn spares(&self, due: Nanos, answered: Nanos) -> bool {
         self.calm_since.is_some_and(|calm| calm <= due) && !self.has_paused(answered)
     }
@@ -301,7 +302,7 @@ impl Pauses {
 /// The times and sessions of the requests. They are the same in every pass of a rate.
 pub(super) struct Arrivals {
     random: Rng,
-    /// 0 at full load.
+    /// The mean time between two requests; 0 at full load.
     mean_gap_ns: f64,
     next_ns: f64,
 }

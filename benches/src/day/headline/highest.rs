@@ -1,22 +1,24 @@
-//! The search for the highest rate that the venue carries, and what has ended the search.
+//! The search for the highest rate that the venue carries, which also tells whether the node or the
+//! load generator was the limit.
 
 use super::limit::Limit;
 use crate::day::Failure;
-use crate::day::held::search;
+use crate::day::search::{Carried, search};
 
-/// A search repeats at most so many passes that have failed because of the generator.
+/// A search repeats at most this many passes that have failed because of the generator.
 pub(super) const REPEATS_MAX: u64 = 3;
 
 /// The result of a search.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) struct Highest<T> {
     /// The highest rate that the venue has kept up with for the whole time, and its pass.
-    pub(super) carried: Option<(u64, T)>,
-    /// What has failed at the lowest rate above that.
+    pub(super) carried: Option<Carried<T>>,
+    /// The cause of the failure at the next higher rate that was tried.
     pub(super) limit: Limit,
 }
 
-/// Searches from the rate of the `full` load. `trade` runs a pass of a rate for some seconds.
+/// Searches the highest rate; `full` is the rate at full load. `trade(rate, seconds)` runs one
+/// pass, and returns its result if the venue has kept up, or else the limit.
 pub(super) fn find<T>(
     full: u64,
     seconds: u64,
@@ -56,10 +58,14 @@ mod tests {
 
     #[test]
     fn the_limit_of_the_generator_is_not_taken_for_that_of_the_node() {
-        let node = Highest { carried: Some((480_000, ())), limit: Limit::Node };
+        let node =
+            Highest { carried: Some(Carried { rate: 480_000, result: () }), limit: Limit::Node };
         assert_eq!(highest(|_| false), node);
         assert_eq!(highest(|rate| rate > 900_000), node);
-        let generator = Highest { carried: Some((165_000, ())), limit: Limit::Generator };
+        let generator = Highest {
+            carried: Some(Carried { rate: 165_000, result: () }),
+            limit: Limit::Generator,
+        };
         assert_eq!(highest(|rate| rate > 170_000), generator);
         assert_eq!(highest(|_| true), Highest { carried: None, limit: Limit::Generator });
     }
@@ -71,6 +77,9 @@ mod tests {
             passes += 1;
             passes == 2
         });
-        assert_eq!(found, Highest { carried: Some((480_000, ())), limit: Limit::Node });
+        assert_eq!(
+            found,
+            Highest { carried: Some(Carried { rate: 480_000, result: () }), limit: Limit::Node }
+        );
     }
 }

@@ -8,8 +8,8 @@
 //!    |_____ to_append _____|                                |_______ to_answer _______|
 //! ```
 //!
-//! The followers have no cores of their own, so their part says nothing, and no round trip is
-//! reported. One order is in flight at a time.
+//! The followers have no cores of their own, so their time is not representative, and no round trip
+//! is reported. One order is in flight at a time.
 
 use std::mem::ManuallyDrop;
 use std::path::Path;
@@ -29,37 +29,39 @@ use serde_json::json;
 use super::clients::{Clients, Target, Times};
 use super::generator::{self, Core, Load};
 use super::table::{Report, Row};
-use super::{SESSIONS, describe, take_clients_core, venue_plan};
+use super::{Headline, SESSIONS, describe, take_clients_core, venue_plan};
 use crate::commit::setup::Transport;
+use crate::day::Failure;
 use crate::day::orders::{Orders, Request};
 use crate::day::schedule::set_real_time;
-use crate::day::site::last_warnings;
-use crate::day::{Args, Failure};
+use crate::day::venue::last_warnings;
 use crate::harness::distribution::Distribution;
 use crate::harness::durability::Durability;
 use crate::harness::host::Host;
 use crate::harness::outcome::Outcome;
 
-/// The ports of both switches. Host N has port N - 1.
+/// The port numbers, which are the same at both switches. Host N has port N - 1.
 const LEADER: usize = 0;
 const FOLLOWERS: [usize; 2] = [1, 2];
 const BROKERS: usize = 3;
 const HOSTS: u32 = 3;
 
-/// The books are filled at this rate, which the followers can follow on a shared core.
+/// The books are filled at this rate, which the followers sustain although they share a core.
 const WARM_UP: Load = Load::Requests(25_000);
 const WARM_UP_SECONDS: u64 = 4;
 /// After a frame has gone to the leader, its ports are polled for this long without a pause.
 const WATCH: Nanos = Nanos::from_micros(500);
-/// The pause in which the followers get the core.
+/// The switch sleeps for this long, so that the followers can run on its core.
 const NAP: Duration = Duration::from_micros(50);
-/// An order's frames count as over after this many naps without one.
+/// The network counts as quiet after this many naps in a row without a frame.
 const QUIET_NAPS: u32 = 3;
 const ANSWER_TIMEOUT: Nanos = Nanos::from_secs(20);
 
-/// The brokers' network and that of replication.
+/// The two switches.
 struct Network {
+    /// Connects the brokers with the hosts.
     front: Switch<DpdkDevice>,
+    /// Connects the hosts with each other, for replication.
     back: Switch<DpdkDevice>,
 }
 
@@ -68,9 +70,17 @@ struct Network {
 struct Stamps {
     order_in: Nanos,
     append_out: Option<Nanos>,
-    /// The last frame of a follower before the answer.
+    /// When the last frame of a follower was delivered before the answer left.
     acknowledgement_in: Option<Nanos>,
     answer_out: Option<Nanos>,
+}
+
+/// The two parts of the leader's time for one order.
+struct OwnTime {
+    /// From the order's arrival until its append has left for the followers.
+    to_append: Nanos,
+    /// From the acknowledgement that commits the order until its answer has left.
+    to_answer: Nanos,
 }
 
 #[derive(Default)]
@@ -82,19 +92,19 @@ struct Measured {
 }
 
 pub(super) fn run(
-    args: &Args,
+    bench: &Headline<'_>,
     transport: Transport,
     folder: &Path,
     cores: &SpinningCores,
     host: &Host,
 ) -> Result<Outcome, Failure> {
-    let plan = cluster_plan(args, transport, folder, cores)?;
+    let plan = cluster_plan(bench, transport, folder, cores)?;
     let (network, brokers_port) = Network::open()?;
-    // Like the clients' port, these stay open until the process ends.
+    // These ports stay open until the process ends, for the reason given at `Clients::host`.
     let mut network = ManuallyDrop::new(network);
     let venue = network.forward_during(|| Ok(Venue::try_start(&plan)?))?;
     let with_log = |why| format!("{why}\n{}", last_warnings(&venue.log_text(1)));
-    let warm_up = Nanos::from_secs(args.seconds.min(WARM_UP_SECONDS));
+    let warm_up = Nanos::from_secs(bench.seconds.min(WARM_UP_SECONDS));
     let clients = network.forward_during(|| {
         let mut clients = Clients::connect(brokers_port, &venue)?;
         generator::run(&mut clients, Target::Exchange, WARM_UP, warm_up, Core::Kept)?;
@@ -105,23 +115,23 @@ pub(super) fn run(
     take_clients_core(cores)?;
     // Otherwise a follower that wakes up would take the core while the leader is timed.
     let is_real_time = set_real_time(true);
-    let measured = measure(&mut network, &mut clients, Nanos::from_secs(args.seconds));
+    let measured = measure(&mut network, &mut clients, Nanos::from_secs(bench.seconds));
     set_real_time(false);
     let measured = measured.map_err(with_log);
-    // The nodes end while nothing polls here: closing memif unmaps it under the other end.
+    // Nothing may poll the ports while the nodes end, because DPDK then unmaps the shared memory.
     drop(venue);
-    Ok(report(measured?, args, transport, cores, is_real_time).into_outcome(host))
+    Ok(report(measured?, bench, transport, cores, is_real_time).into_outcome(host))
 }
 
 fn cluster_plan(
-    args: &Args,
+    bench: &Headline<'_>,
     transport: Transport,
     folder: &Path,
     cores: &SpinningCores,
 ) -> Result<VenuePlan, Failure> {
     let front = |host| memif(0, "client", &format!("front{host}"));
     let back = |host| memif(1, "client", &format!("back{host}"));
-    let mut plan = venue_plan(args, folder, cores, &front(1))?
+    let mut plan = venue_plan(bench.venue, folder, cores, &front(1))?
         .hosts(HOSTS)
         .transport(match transport {
             Transport::Udp => rialto_site::Transport::Udp,
@@ -132,7 +142,7 @@ fn cluster_plan(
     for host in 2..=HOSTS {
         let devices =
             format!("dpdk.device = '{}'\ncluster.dpdk.device = '{}'", front(host), back(host));
-        // A host that joins gets the settings of the first one.
+        // A host that joins inherits the placement of host 1, but a follower must not spin.
         let placement =
             format!("placement = {{ idle = 'backoff', threads = [{}] }}", PLACEMENTS[0]);
         plan = plan.host_settings(host, &devices).host_settings(host, &placement);
@@ -154,7 +164,7 @@ fn measure(
     let end = real_time().after(length);
     for session in (0..SESSIONS).cycle().take_while(|_| real_time() < end) {
         if let Request::Enter { symbol, .. } = send(clients, Target::Exchange, session) {
-            let (to_append, to_answer) = network.time_order(symbol)?;
+            let OwnTime { to_append, to_answer } = network.time_order(symbol)?;
             measured.to_append.record(to_append.0);
             measured.to_answer.record(to_answer.0);
             measured.own_time.record(to_append.0 + to_answer.0);
@@ -169,7 +179,7 @@ fn measure(
     Ok(measured)
 }
 
-/// Sends a session's next request as far as the switch.
+/// Sends a session's next request. It then waits at the switch until it is forwarded.
 fn send(clients: &mut Clients, target: Target, session: u32) -> Request {
     let prepared = clients.prepare(target, session, Orders::next);
     let now = real_time();
@@ -180,7 +190,7 @@ fn send(clients: &mut Clients, target: Target, session: u32) -> Request {
 
 fn report(
     measured: Measured,
-    args: &Args,
+    bench: &Headline<'_>,
     transport: Transport,
     cores: &SpinningCores,
     is_real_time: bool,
@@ -194,7 +204,7 @@ fn report(
         Transport::Multicast => "UDP multicast",
         Transport::Aeron => "Aeron",
     };
-    report.text = describe(args, cores)
+    report.text = describe(bench.venue.durability(), cores)
         + &format!(
             "\nThe leader of three hosts replicates by {transport}, also over net_memif. Its own time\n\
              for one order at a time is measured at its ports. The followers share the\n\
@@ -207,7 +217,7 @@ fn report(
         Row { key: "echo", label: "echo (floor of each part)", times: echo },
     ];
     report.add_table("leader", rows);
-    if args.durability() == Durability::Disk {
+    if bench.venue.durability() == Durability::Disk {
         report.text += "The leader writes to its disk while the followers do. If that takes longer, the\n\
                         rest of its write counts as its own time.\n";
     }
@@ -243,7 +253,7 @@ impl Network {
             Ok(Switch::new(devices.collect::<Result<_, Failure>>()?))
         };
         let network = Self { front: switch(&front)?, back: switch(&back)? };
-        // A client connects only once, so its server must be open.
+        // A memif client tries to connect only once, so it is opened after the switch's ports.
         Ok((network, ports.open(&brokers)?.remove(0)))
     }
 
@@ -252,7 +262,7 @@ impl Network {
         &mut self,
         work: impl FnOnce() -> Result<T, Failure>,
     ) -> Result<T, Failure> {
-        /// Also ends the other thread if `work` panics.
+        /// Stops the forwarding thread when it is dropped, also if `work` panics.
         struct Done<'a>(&'a AtomicBool);
         impl Drop for Done<'_> {
             fn drop(&mut self) {
@@ -278,8 +288,8 @@ impl Network {
     }
 
     /// Delivers the order for `symbol` that waits at the switch, and forwards frames until its
-    /// answer has left the leader. Returns the two parts of the leader's time.
-    fn time_order(&mut self, symbol: Symbol) -> Result<(Nanos, Nanos), Failure> {
+    /// answer has left the leader.
+    fn time_order(&mut self, symbol: Symbol) -> Result<OwnTime, Failure> {
         self.front.forward(BROKERS, |_| true);
         let mut stamps = Stamps { order_in: real_time(), ..Stamps::default() };
         self.watch_leader(symbol, &mut stamps, |stamps| stamps.append_out.is_some());
@@ -287,7 +297,7 @@ impl Network {
             thread::sleep(NAP);
             // Passes on what the leader has sent meanwhile.
             self.watch_leader(symbol, &mut stamps, |_| true);
-            // One follower at a time, so that the frame before the answer is the deciding one.
+            // Followers are forwarded one at a time, to know which acknowledgement commits the order.
             for follower in FOLLOWERS {
                 if stamps.answer_out.is_none() && self.back.forward(follower, |_| true) > 0 {
                     stamps.acknowledgement_in = Some(real_time());
@@ -301,7 +311,10 @@ impl Network {
                 answer_out: Some(answer_out),
             } = stamps
             {
-                return Ok((append_out.since(order_in), answer_out.since(acknowledgement_in)));
+                return Ok(OwnTime {
+                    to_append: append_out.since(order_in),
+                    to_answer: answer_out.since(acknowledgement_in),
+                });
             }
         }
         Err("the leader has not answered an order".into())

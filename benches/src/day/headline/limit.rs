@@ -1,17 +1,18 @@
 //! Whether a rate was carried, and if not, whether the node or the load generator was the limit.
 //!
-//! The generator counts the time that it has cost a pass. The node is the limit only if the pass
-//! would have failed even with all of that time given back.
+//! The generator measures the delay that it has caused itself, its [`Shortfall`]. The node is the
+//! limit only if the pass fails even after that delay is subtracted.
 
 use rialto::types::Nanos;
 use serde::Serialize;
 
-/// A venue keeps up if it answers within this share of the time for which the rate lasts, and half
-/// of the orders within the median. A queue that grows soon exceeds that, and a stall does not.
+/// A venue keeps up only if its last answer comes within this percentage of the pass's length.
 const TIME_PERCENT_MAX: u64 = 102;
+/// The median latency must also be below this. A growing queue soon exceeds it, but a single stall
+/// does not.
 const MEDIAN_MAX: Nanos = Nanos::from_millis(50);
 
-/// What has kept a pass from its rate.
+/// The reason why a pass did not reach its rate.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "lowercase")]
 pub(super) enum Limit {
@@ -24,7 +25,7 @@ pub(super) enum Limit {
 /// The facts by which a pass at a fixed rate is judged.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Delays {
-    /// The time for which the rate was to last.
+    /// The planned length of the pass.
     pub(super) length: Nanos,
     /// From when the last request was due until the last answer.
     pub(super) overrun: Nanos,
@@ -52,18 +53,19 @@ impl Delays {
     /// Whether the answers were too late, even if they had all come earlier by `excused`.
     fn is_late_without(&self, excused: Nanos) -> bool {
         let overrun_max = Nanos(self.length.0 / 100 * (TIME_PERCENT_MAX - 100));
-        // A pass is given up at a lateness of one second, whatever its length.
+        // A pass is given up once a request is a second late. The tolerance of a long pass exceeds
+        // a second, so it must not apply then.
         let overrun_max = if self.is_given_up { overrun_max.min(MEDIAN_MAX) } else { overrun_max };
         self.overrun.since(excused) > overrun_max || self.median.since(excused) >= MEDIAN_MAX
     }
 }
 
-/// The time in which the generator has offered the node less than it should have, and than the node
-/// would have taken: it had lost its core, or was too slow.
+/// The time in which the generator was behind its schedule although the node had room for more
+/// requests. The generator was then preempted, or too slow.
 #[derive(Debug, Default)]
 pub(super) struct Shortfall {
     total: Nanos,
-    /// Until then the node counts as having a backlog, because it has refused a request.
+    /// Until this time the node is assumed to have a backlog, because a connection was full.
     backlog_until: Nanos,
 }
 
@@ -79,7 +81,7 @@ pub(super) struct Cycle {
 }
 
 impl Shortfall {
-    /// A request that is less late is a part of an ordinary burst.
+    /// A shorter delay is normal within a burst, and does not count as shortfall.
     const OVERDUE_MIN: Nanos = Nanos::from_millis(1);
     /// Full TCP windows and a full ring keep the node busy for at least this long.
     const BACKLOG_TIME: Nanos = Nanos::from_millis(5);

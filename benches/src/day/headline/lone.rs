@@ -1,4 +1,5 @@
-//! The round trips of a lone node at fixed rates, each beside its floors, and its highest rate.
+//! The round trips of a lone node at fixed rates, and its highest rate. Each round trip is compared
+//! with floors: an echo, and writes to the disk without an exchange.
 
 use std::fmt::Write as _;
 use std::fs;
@@ -18,28 +19,31 @@ use super::generator::{self, Core, Load, Pass};
 use super::highest::{self, Highest};
 use super::limit::Limit;
 use super::table::{Report, Row};
-use super::{SESSIONS, describe, take_clients_core, venue_plan};
+use super::{Headline, SESSIONS, describe, take_clients_core, venue_plan};
 use crate::day::held::order_thread;
-use crate::day::site::{last_warnings, memif};
-use crate::day::{Args, Failure, failure};
+use crate::day::search::Carried;
+use crate::day::venue::{last_warnings, memif};
+use crate::day::{Failure, failure};
 use crate::harness::distribution::Distribution;
 use crate::harness::durability::Durability;
 use crate::harness::host::Host;
 use crate::harness::outcome::Outcome;
 use crate::wire::ways::open_device;
 
-/// The warm-up fills the books. Its second half shows how many cancels come with an order.
+/// The load of the warm-up. Its first pass fills the books, and its second measures the ratio of
+/// cancels to orders.
 const WARM_UP: Load = Load::Requests(150_000);
 /// The longest time at full load, in seconds.
 const FULL_LOAD_SECONDS: u64 = 3;
-/// A smaller share of undisturbed orders would stand for the calm moments only.
+/// The row `undisturbed` stays empty if it has a smaller share of the orders, because so few would
+/// not be representative.
 const UNDISTURBED_PERCENT_MIN: u64 = 10;
-/// An order thread that has lost its core for more of the time has measured the other work.
+/// The report warns if the order thread was off its core for a larger share of a pass.
 const PREEMPTED_PERCENT_MAX: u64 = 10;
 /// The rings of memif get 2^12 slots, as many as `rialto init` gives the receive ring of a card.
 const RING_SIZE: &str = "rsize=12";
 
-/// The floors of an order that waits for the disk.
+/// The floors for durability "disk": writes to a file without an exchange.
 const BARE_WRITES: [BareWrite; 2] = [
     BareWrite {
         placement: Placement::OwnCore,
@@ -71,7 +75,7 @@ struct Measured {
     highest: Highest<Step>,
 }
 
-/// A fixed rate, with what it is compared with.
+/// The results of a fixed rate, and of its floors.
 struct Rate {
     orders_per_s: u64,
     step: Step,
@@ -84,12 +88,13 @@ struct Market<'a> {
     core: Core,
     node: u32,
     order_thread: u32,
-    /// The last pass, whose mix of orders and cancels the next one will have too.
+    /// The requests of the last pass, cancels included.
     requests: u64,
+    /// The orders and replaces among them. The next pass is assumed to have the same ratio.
     orders: u64,
 }
 
-/// The orders of one rate.
+/// One pass of orders, and how both threads were interrupted during it.
 struct Step {
     load: Load,
     pass: Pass,
@@ -101,16 +106,16 @@ struct Step {
 #[derive(Clone, Copy, Debug, Serialize)]
 struct Disturbance {
     page_faults: u64,
-    /// How often it has given up its core, as to wait for a page.
+    /// Voluntary context switches, such as waits for a page.
     sleeps: u64,
-    /// While another thread had its core.
+    /// The time for which the thread was runnable while another thread had its core.
     preempted_ms: u64,
-    /// By the hypervisor, in steps of 10 ms.
+    /// The time for which the hypervisor took its core (steal time), in steps of 10 ms.
     stolen_ms: u64,
 }
 
-/// The kernel's account of a thread at the start of a pass.
-struct Account {
+/// The kernel's scheduling statistics of a thread at the start of a pass.
+struct ThreadStatistics {
     process: u32,
     thread: u32,
     times: ThreadTimes,
@@ -118,37 +123,37 @@ struct Account {
 }
 
 pub(super) fn run(
-    args: &Args,
+    bench: &Headline<'_>,
     folder: &Path,
     cores: &SpinningCores,
     host: &Host,
 ) -> Result<Outcome, Failure> {
-    let mut venue = Venue::try_start(&venue_plan(args, folder, cores, &memif("server"))?)?;
+    let mut venue = Venue::try_start(&venue_plan(bench.venue, folder, cores, &memif("server"))?)?;
     let with_log = |why| format!("{why}\n{}", last_warnings(&venue.log_text(1)));
     let device = open_device(&format!("{},{RING_SIZE}", memif("client"))).map_err(failure)?;
     take_clients_core(cores)?;
-    // After another thread has had its turn, the generator then gets its core back sooner.
+    // With short time slices, a preempted generator gets its core back sooner.
     prefer_short_slices();
     let mut clients = Clients::connect(device, &venue).map_err(with_log)?;
-    let measured = measure(args, &mut clients, &venue, cores).map_err(with_log);
-    // The node ends while nothing polls here: closing memif unmaps it under the other end.
+    let measured = measure(bench, &mut clients, &venue, cores).map_err(with_log);
+    // Nothing may poll the port while the node ends, because DPDK then unmaps the shared memory.
     venue.kill(1);
     let mut measured = measured?;
-    if args.durability() == Durability::Disk {
-        add_bare_writes(&mut measured.rates, args.seconds, &venue.logs(1), cores)?;
+    if bench.venue.durability() == Durability::Disk {
+        add_bare_writes(&mut measured.rates, bench.seconds, &venue.logs(1), cores)?;
     }
-    Ok(measured.report(args, cores)?.into_outcome(host))
+    Ok(measured.report(bench, cores)?.into_outcome(host))
 }
 
 fn measure(
-    args: &Args,
+    bench: &Headline<'_>,
     clients: &mut Clients,
     venue: &Venue,
     cores: &SpinningCores,
 ) -> Result<Measured, Failure> {
     let node = venue.id(1);
     let is_beside_journal =
-        args.durability() == Durability::Disk && cores.clients_share_their_core();
+        bench.venue.durability() == Durability::Disk && cores.clients_share_their_core();
     let mut market = Market {
         clients,
         core: if is_beside_journal { Core::Shared } else { Core::Kept },
@@ -163,20 +168,20 @@ fn measure(
     market.trade(WARM_UP, 1)?;
 
     let mut rates = Vec::new();
-    for &rate in args.headline.iter().flatten() {
+    for &rate in bench.rates {
         eprintln!("bench: {} orders a second", count(rate));
-        let step = market.trade_at(rate, args.seconds)?;
-        let times = market.echo(step.load, args.seconds)?.from_due;
+        let step = market.trade_at(rate, bench.seconds)?;
+        let times = market.echo(step.load, bench.seconds)?.from_due;
         let echo = Row { key: "echo", label: "echo at the same rate (floor)", times };
         rates.push(Rate { orders_per_s: rate, step, floors: vec![echo] });
     }
 
     eprintln!("bench: the highest rate");
-    let short = args.seconds.min(FULL_LOAD_SECONDS);
+    let short = bench.seconds.min(FULL_LOAD_SECONDS);
     let echoed = market.echo(Load::Full, short)?.requests_per_second();
     let full_load_per_s = market.trade(Load::Full, short)?.pass.orders_per_second();
     let generator_per_s = echoed * market.orders / market.requests;
-    let highest = highest::find(full_load_per_s, args.seconds, |rate, seconds| {
+    let highest = highest::find(full_load_per_s, bench.seconds, |rate, seconds| {
         let step = market.trade_at(rate, seconds)?;
         let limit = step.pass.delays.limit();
         eprintln!("bench: at {} orders a second for {seconds} s {}", count(rate), verdict(limit));
@@ -217,13 +222,13 @@ const fn verdict(limit: Option<Limit>) -> &'static str {
 }
 
 impl Measured {
-    fn report(self, args: &Args, cores: &SpinningCores) -> Result<Report, Failure> {
+    fn report(self, bench: &Headline<'_>, cores: &SpinningCores) -> Result<Report, Failure> {
         let Self { rates, full_load_per_s, generator_per_s, highest } = self;
         let mut report = Report::default();
-        report.text = describe(args, cores)
+        report.text = describe(bench.venue.durability(), cores)
             + "Requests come at random times, and count from when they were due.\n";
         report.json = json!({
-            "seconds": args.seconds,
+            "seconds": bench.seconds,
             "sessions": SESSIONS,
             "companions": !cores.clients_share_their_core(),
             "generator_shares_its_core": cores.clients_share_their_core(),
@@ -248,11 +253,12 @@ impl Measured {
     }
 }
 
-/// Only a rate that the node has limited is reported as its highest.
+/// Reports the rate that the search has found. It counts as the node's highest rate only if the
+/// node, and not the load generator, failed at the next higher rate.
 fn report_highest(highest: Highest<Step>, report: &mut Report) -> Result<(), Failure> {
     let Highest { carried, limit } = highest;
     report.json["limit"] = json!(limit);
-    let Some((rate, step)) = carried else {
+    let Some(Carried { rate, result: step }) = carried else {
         return Ok(writeln!(report.text, "\nEven at the lowest rate {}.", verdict(Some(limit)))?);
     };
     report.add_rate("carried_per_s", rate);
@@ -287,13 +293,13 @@ impl Market<'_> {
 
     fn trade(&mut self, load: Load, seconds: u64) -> Result<Step, Failure> {
         let length = Nanos::from_secs(seconds);
-        let order_thread = Account::open(self.node, self.order_thread)?;
-        let generator = Account::open(std::process::id(), thread_id())?;
+        let order_thread = ThreadStatistics::open(self.node, self.order_thread)?;
+        let generator = ThreadStatistics::open(std::process::id(), thread_id())?;
         let pass = generator::run(self.clients, Target::Exchange, load, length, self.core)?;
         let order_thread = order_thread.close()?;
         let generator = generator.close()?;
 
-        // A short pass would give a worse estimate than the one before.
+        // A pass with few orders would give an imprecise ratio, so the previous ratio stays.
         if pass.from_due.len() >= 1_000 {
             self.requests = pass.requests;
             self.orders = pass.from_due.len();
@@ -309,7 +315,8 @@ impl Step {
         let limit = pass.delays.limit();
         let feed_missing = pass.delays.feed_missing;
         let shortfall_ms = pass.delays.shortfall.0 / Nanos::from_millis(1).0;
-        let (orders, requests) = (pass.orders_per_second(), pass.requests_per_second());
+        let orders = pass.orders_per_second();
+        let requests = pass.requests_per_second();
         let undisturbed = 100 * pass.undisturbed.len() / pass.from_due.len().max(1);
         report.json[name] = json!({
             "undisturbed_percent": undisturbed,
@@ -372,7 +379,7 @@ impl Step {
     }
 }
 
-impl Account {
+impl ThreadStatistics {
     fn open(process: u32, thread: u32) -> Result<Self, Failure> {
         let mut account = Self { process, thread, times: ThreadTimes::default(), sleeps: 0 };
         account.update()?;

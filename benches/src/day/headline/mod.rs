@@ -1,9 +1,10 @@
 //! `rialto bench day --headline`: the time of the exchange itself.
 //!
-//! The order thread of a venue spins on a core of its own, and a load generator on another. DPDK's
-//! `net_memif` is between them, so no kernel is in the figures, and no card and no wire. `lone`
-//! measures round trips; `leader` measures the share of them that a cluster's leader takes. Each
-//! runs with the default durability, and then with "memory".
+//! The venue's order thread spins on a core of its own, and a load generator on another. They are
+//! linked by DPDK's `net_memif` (shared memory), so the figures include no kernel, network card or
+//! cable. `lone` measures the round trips of a single node, and `leader` the time that an order
+//! spends inside the leader of a cluster. Each runs with the default durability, and then with
+//! "memory".
 
 mod bare_write;
 mod clients;
@@ -22,44 +23,91 @@ use rialto::agent::pin;
 use rialto_lab::cores::SpinningCores;
 use rialto_site::VenuePlan;
 
-use super::held::TRIAL_SECONDS;
-use super::site::{HEADLINE_SESSIONS as SESSIONS, echo_argument, plan};
-use super::{Args, Failure, failure};
+use super::args::VenueOptions;
+use super::search::TRIAL_SECONDS;
+use super::venue::{HEADLINE_SESSIONS as SESSIONS, OuchPorts, echo_argument, plan};
+use super::{Failure, check_disk, failure};
+use crate::commit::setup::Transport;
 use crate::error::BenchError;
 use crate::harness::durability::Durability;
 use crate::harness::host::Host;
 use crate::harness::outcome::Outcome;
 use crate::harness::programs::this;
-use crate::harness::scratch;
+use crate::harness::{Common, scratch};
 
-/// The node's port, as `rialto init --dpdk` takes it after the device.
+/// The IP address of the node's DPDK port, with its prefix length.
 const NODE_ADDRESS: &str = "10.9.5.1/24";
 
 /// The bytes that an order and its cancel take in the two logs, with a margin.
 const LOG_BYTES_PER_ORDER: u64 = 700;
-/// The orders a second for which the search of the highest rate needs room, and the seconds of its
-/// short trials together.
+/// The order rate that the estimate of disk space assumes for the search of the highest rate.
 const SEARCH_RATE: u64 = 500_000;
+/// The total length of the search's short trials, as that estimate assumes it.
 const TRIAL_SECONDS_MAX: u64 = 12;
-/// The logs of three hosts, which hold little more than the segments that they prepare.
+/// The disk space for the logs of three hosts. Most of it is for preallocated segments.
 const CLUSTER_BYTES: u64 = 2 << 30;
 
-/// The disk space that a run needs.
-pub(super) fn log_bytes(args: &Args) -> u64 {
-    if args.transport.is_some() {
-        return CLUSTER_BYTES;
+/// The benchmark of the headline figures.
+pub(super) struct Headline<'a> {
+    pub(super) venue: &'a VenueOptions,
+    /// The fixed rates, in orders a second.
+    pub(super) rates: &'a [u64],
+    /// How long each rate is held.
+    pub(super) seconds: u64,
+    /// The transport between three hosts; `None` for a lone node.
+    pub(super) transport: Option<Transport>,
+}
+
+impl Headline<'_> {
+    pub(super) fn run(&self, options: &Common) -> Result<Outcome, BenchError> {
+        check_disk(&self.venue.disk, self.log_bytes())?;
+        if self.venue.durability.is_none() {
+            return run_with_each_durability(&self.venue.disk);
+        }
+        // Before a cluster serves, it connects to its service address through the kernel. That
+        // connection must not reach a host of this machine's networks.
+        if self.transport.is_some() && options.inside.is_none() {
+            return crate::wire::in_lab();
+        }
+        let folder = scratch(&self.venue.disk, "day")?;
+        self.measure(folder.path()).map_err(|why| BenchError::Program {
+            program: "the headline benchmark".to_owned(),
+            said: why.to_string().trim_end().to_owned(),
+        })
     }
-    let fixed: u64 = args.headline.iter().flatten().sum();
-    let trials = (6 * args.seconds).min(TRIAL_SECONDS_MAX);
-    // Repeats are mostly of trials, and of rates that the generator has not reached.
-    let repeats = highest::REPEATS_MAX * args.seconds.min(TRIAL_SECONDS);
-    (args.seconds * fixed + (args.seconds + trials + repeats) * SEARCH_RATE) * LOG_BYTES_PER_ORDER
+
+    /// The disk space that a run needs.
+    fn log_bytes(&self) -> u64 {
+        if self.transport.is_some() {
+            return CLUSTER_BYTES;
+        }
+        let fixed_orders = self.seconds * self.rates.iter().sum::<u64>();
+        let trial_seconds = (6 * self.seconds).min(TRIAL_SECONDS_MAX);
+        // A repeated pass counts as a short trial: most are trials, or end early.
+        let repeat_seconds = highest::REPEATS_MAX * self.seconds.min(TRIAL_SECONDS);
+        let search_orders = (self.seconds + trial_seconds + repeat_seconds) * SEARCH_RATE;
+        (fixed_orders + search_orders) * LOG_BYTES_PER_ORDER
+    }
+
+    fn measure(&self, folder: &Path) -> Result<Outcome, Failure> {
+        let cores = SpinningCores::choose(|_| true).ok_or(
+            "--headline needs two cores: one for the node, and one for the load generator",
+        )?;
+        let host = Host::probe(&[cores.node, cores.clients]).map_err(failure)?;
+        // The venue's programs inherit this thread's CPU affinity. Only the order thread then pins
+        // itself to the node's core.
+        cores.move_to_others()?;
+        match self.transport {
+            None => lone::run(self, folder, &cores, &host),
+            Some(transport) => leader::run(self, transport, folder, &cores, &host),
+        }
+    }
 }
 
 /// Runs this program again for each durability, because a process can open a DPDK port only once.
-/// The result is that of the default, with that of "memory" under the key `memory`.
-pub(super) fn run_with_each_durability(args: &Args) -> Result<Outcome, BenchError> {
-    let folder = scratch(&args.disk, "headline")?;
+/// Returns the result of "disk", with that of "memory" under the key `memory`.
+fn run_with_each_durability(disk: &Path) -> Result<Outcome, BenchError> {
+    let folder = scratch(disk, "headline")?;
     let run = |durability: Durability| {
         eprintln!("bench: durability {durability}");
         let file = folder.path().join(durability.to_string());
@@ -76,29 +124,18 @@ pub(super) fn run_with_each_durability(args: &Args) -> Result<Outcome, BenchErro
     Ok(outcome)
 }
 
-pub(super) fn run(args: &Args, folder: &Path) -> Result<Outcome, Failure> {
-    let cores = SpinningCores::choose(|_| true)
-        .ok_or("--headline needs two cores: one for the node, and one for the load generator")?;
-    let host = Host::probe(&[cores.node, cores.clients]).map_err(failure)?;
-    // The venue's programs inherit these cores, and only its order thread leaves them.
-    cores.move_to_others()?;
-    match args.transport {
-        None => lone::run(args, folder, &cores, &host),
-        Some(transport) => leader::run(args, transport, folder, &cores, &host),
-    }
-}
-
-/// A venue as `rialto init` makes it, whose first host spins and has `device` for the brokers.
+/// The plan of a venue as `rialto init` makes it. The order thread of host 1 spins, and its order
+/// entry uses the DPDK device `device`.
 fn venue_plan(
-    args: &Args,
+    options: &VenueOptions,
     folder: &Path,
     cores: &SpinningCores,
     device: &str,
 ) -> Result<VenuePlan, Failure> {
-    let plan = plan(args, folder)?
+    let plan = plan(options, OuchPorts { of_api_firm: 0, is_headline: true }, folder)?
         .run_argument(echo_argument())
         .init_arguments(&[&format!("--dpdk={device}@{NODE_ADDRESS}")])
-        // All sessions have one address, so the limit for a source would be that of the market.
+        // All sessions come from one IP address, so the limit per source would cap the whole load.
         .settings("order_entry.frames_per_second_per_source_max = 100000000")
         .host_settings(1, &format!("[placement]\n{}", cores.placement()));
     if cores.clients_share_their_core() {
@@ -116,7 +153,7 @@ fn take_clients_core(cores: &SpinningCores) -> Result<(), Failure> {
 }
 
 /// Describes which thread runs on which core, and what the figures leave out.
-fn describe(args: &Args, cores: &SpinningCores) -> String {
+fn describe(durability: Durability, cores: &SpinningCores) -> String {
     let SpinningCores { node, clients, others } = cores;
     let rest = if cores.clients_share_their_core() {
         "No third core is free, so the companions and the snapshots are left out, and the\n\
@@ -125,7 +162,7 @@ fn describe(args: &Args, cores: &SpinningCores) -> String {
     } else {
         format!("The companions and the node's helper threads have {} other cores.", others.len())
     };
-    let durability = match args.durability() {
+    let durability = match durability {
         Durability::Disk => "\"disk\", the default: an order is confirmed when it is on the disk",
         Durability::Memory => "\"memory\": a power cut loses the last confirmed orders",
     };

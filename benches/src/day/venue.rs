@@ -11,7 +11,11 @@ use std::{fs, thread};
 use rialto::config::venue::{Endpoint, Program};
 use rialto_site::{Running, Venue, VenuePlan, output, signal};
 
-use super::{Args, Backend, Failure, KEPT_GIB, POLL_INTERVAL, Transport};
+use super::Failure;
+use super::args::{Backend, VenueOptions};
+use super::held::HeldRates;
+use super::processes::POLL_INTERVAL;
+use crate::commit::setup::Transport;
 use crate::harness::programs::exe;
 use crate::wire::step::Feed;
 
@@ -32,8 +36,22 @@ pub(super) const ECHO_PORTS: Range<u16> = 18_200..18_300;
 
 /// The days that a large venue keeps.
 pub(super) const KEPT_DAYS: usize = 2;
+/// `--drop-segments` keeps this many GiB of each log.
+const KEPT_GIB: u64 = 2;
+/// Disk space for an order in logs, database and archive, with a margin.
+const ORDER_BYTES: u64 = 1_200;
 
-pub(super) struct Site {
+/// The OUCH ports of the market. By default each firm has one.
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) struct OuchPorts {
+    /// This many of the ports belong to the firm of the API instead.
+    pub(super) of_api_firm: u32,
+    /// Whether the firms share [`HEADLINE_SESSIONS`] ports instead.
+    pub(super) is_headline: bool,
+}
+
+/// A lone venue, and a process that subscribes to its feed.
+pub(super) struct SubscribedVenue {
     pub(super) subscriber: Running,
     pub(super) venue: Venue,
     /// Where backups put the archived days.
@@ -61,7 +79,7 @@ pub(super) fn code(firm: u32) -> String {
     format!("FRM{}", char::from(b'A' + firm.to_le_bytes()[0]))
 }
 
-fn market(args: &Args) -> Result<String, Failure> {
+fn market(open_orders: u32, ouch: OuchPorts) -> Result<String, Failure> {
     let mut text = "[[currency]]\ncode = 'USD'\ncash_decimals = 4\n\
         [[port]]\nname = 'OPER01'\nfirm = 'FRMA'\nkind = 'admin'\n\
         [[fee]]\naccount = 1000\nmaker_bp = '-0.20'\ntaker_bp = '0.30'\n\
@@ -78,13 +96,13 @@ fn market(args: &Args) -> Result<String, Failure> {
         )?;
     }
     for firm in 0..=REST_FIRM {
-        let sessions = if firm == REST_FIRM { 1 + args.api_sessions } else { 1 };
-        let open_orders_max = args.open_orders * sessions;
+        let sessions = if firm == REST_FIRM { 1 + ouch.of_api_firm } else { 1 };
+        let open_orders_max = open_orders * sessions;
         writeln!(text, "[[firm]]\ncode = '{}'\nopen_orders_max = {open_orders_max}", code(firm))?;
-        let owner = if firm < args.api_sessions { REST_FIRM } else { firm };
+        let owner = if firm < ouch.of_api_firm { REST_FIRM } else { firm };
         let (code, first) = (code(owner), account(firm, 0));
         let mut ports = vec![port(firm)];
-        if args.headline.is_some() && firm < OUCH_FIRMS {
+        if ouch.is_headline && firm < OUCH_FIRMS {
             ports =
                 (firm..HEADLINE_SESSIONS).step_by(OUCH_FIRMS as usize).map(session_port).collect();
         }
@@ -126,29 +144,30 @@ pub(super) fn start_node(venue: &mut Venue) -> Result<(), Failure> {
     Ok(venue.open(1, &["--books-out", &venue.path("node.books")])?)
 }
 
-pub(super) fn plan(args: &Args, folder: &Path) -> Result<VenuePlan, Failure> {
-    let program = match &args.programs {
+pub(super) fn plan(
+    options: &VenueOptions,
+    ouch: OuchPorts,
+    folder: &Path,
+) -> Result<VenuePlan, Failure> {
+    let program = match &options.programs {
         Some(directory) => std::path::absolute(directory.join("rialto"))?,
         None => exe().map_err(|error| error.to_string())?.with_file_name("rialto"),
     };
     let mut plan = VenuePlan::of_bench(program, std::path::absolute(folder)?)
-        .market(market(args)?)
+        .market(market(options.open_orders, ouch)?)
         .init_arguments(&["--api-firm", &code(REST_FIRM)])
         .settings("order_entry.messages_per_second_max = 1000000\napi.rate = 0")
-        .settings(&args.durability().setting());
-    if args.drop_segments {
+        .settings(&options.durability().setting());
+    if options.drop_segments {
         let kept = format!("retention = {{ keep = 'needed', gib = {KEPT_GIB}, load_test = true }}");
         plan = plan.only(&[Program::Api, Program::Fix, Program::Metrics]).settings(&kept);
     }
-    if args.large {
+    if options.large {
         let (copies, firm) = (copies(folder)?, code(REST_FIRM));
         plan = plan.settings(&format!(
             "archive = {{ keep_days = {KEPT_DAYS}, copies = {copies:?} }}\n\
              reporter.firms = ['{firm}']\nretention.disk_percent = 0"
         ));
-    }
-    if let Some(database) = args.database.first() {
-        plan = plan.settings(&format!("reporter.database = {database:?}"));
     }
     Ok(plan)
 }
@@ -160,12 +179,14 @@ fn copies(folder: &Path) -> Result<String, Failure> {
 /// Starts the venue of held rates, with the shared memory of Aeron's feed in `memory`. With a veth
 /// pair this process must be in a lab.
 pub(super) fn start_held(
-    args: &Args,
+    held: &HeldRates<'_>,
     backend: Backend,
-    [folder, memory]: [&Path; 2],
+    folder: &Path,
+    memory: &Path,
 ) -> Result<Venue, Failure> {
-    let plan = plan(args, folder)?.run_argument(echo_argument());
-    let plan = match args.transport {
+    let ouch = OuchPorts { of_api_firm: held.loads.api_sessions, is_headline: false };
+    let plan = plan(held.venue, ouch, folder)?.run_argument(echo_argument());
+    let plan = match held.transport {
         None => plan,
         Some(Transport::Udp) => plan.hosts(3),
         Some(Transport::Multicast) => plan.hosts(3).transport(rialto_site::Transport::Multicast),
@@ -185,7 +206,8 @@ pub(super) fn start_held(
             .init_arguments(&[&card("net_af_packet0,iface=card1")]),
         Backend::Memif => plan.init_arguments(&[&card(&memif("server"))]),
     };
-    Ok(Venue::try_start(&if args.spin { plan.settings("placement.idle = 'spin'") } else { plan })?)
+    let plan = if held.loads.spin { plan.settings("placement.idle = 'spin'") } else { plan };
+    Ok(Venue::try_start(&plan)?)
 }
 
 /// The argument of `rialto run` with which it echoes [`ECHO_PORTS`].
@@ -205,9 +227,26 @@ pub(super) fn order_entry(venue: &Venue) -> SocketAddrV4 {
     address
 }
 
-impl Site {
-    pub(super) fn start(args: &Args, folder: &Path) -> Result<Self, Failure> {
-        let mut venue = Venue::try_prepare(&plan(args, folder)?)?;
+impl VenueOptions {
+    /// The disk space that the venue needs for this many orders.
+    pub(super) fn bytes_for(&self, orders: u64) -> u64 {
+        let most = if self.drop_segments { 4 * (KEPT_GIB << 30) } else { u64::MAX };
+        (orders * ORDER_BYTES).min(most)
+    }
+}
+
+impl SubscribedVenue {
+    /// `database` is the URL of a PostgreSQL database for the reporter, instead of its file.
+    pub(super) fn start(
+        options: &VenueOptions,
+        database: Option<&str>,
+        folder: &Path,
+    ) -> Result<Self, Failure> {
+        let mut plan = plan(options, OuchPorts::default(), folder)?;
+        if let Some(database) = database {
+            plan = plan.settings(&format!("reporter.database = {database:?}"));
+        }
+        let mut venue = Venue::try_prepare(&plan)?;
         let (group, requests) = (venue.feed().to_string(), format!("{}:18101", venue.ip(1)));
         venue.configure(1, &format!("feed.source = '127.0.0.1'\nrecovery.requests = '{requests}'"));
         start_node(&mut venue)?;

@@ -1,4 +1,4 @@
-//! `--days`: the venue lives through many dates, and the last is compared with a first one.
+//! `--days`: a venue trades for many days, and its last day is compared with a first one.
 #![expect(clippy::float_arithmetic, reason = "figures for people")]
 
 use std::collections::BTreeMap;
@@ -13,9 +13,14 @@ use rialto_site::http::{Caller, now};
 use rialto_site::output;
 use serde_json::json;
 
+use super::args::{OrderFlow, VenueOptions};
 use super::processes::Processes;
-use super::site::{KEPT_DAYS, REST_FIRM, Site, account, bytes_below, code, retry, stop};
-use super::{Args, Failure, brokers, trade};
+use super::trading::trade;
+use super::venue::{
+    KEPT_DAYS, REST_FIRM, SubscribedVenue, account, bytes_below, code, retry, stop,
+};
+use super::{Failure, brokers, check_disk, day_failed};
+use crate::error::BenchError;
 use crate::harness::figures::{Better, Figure, Figures, float, hundredths};
 use crate::harness::host::Host;
 use crate::harness::outcome::Outcome;
@@ -27,44 +32,80 @@ type Costs = BTreeMap<String, f64>;
 /// A query counts with the median of this many runs.
 const RUNS: usize = 9;
 
+/// The benchmark of many trading days.
+pub(super) struct ManyDays<'a> {
+    pub(super) venue: &'a VenueOptions,
+    pub(super) flow: OrderFlow,
+    pub(super) days: u64,
+    /// None, or the URLs of two PostgreSQL databases: that of the old venue, and that of the young.
+    pub(super) databases: &'a [String],
+}
+
 /// A venue that goes from date to date.
 struct Life<'a> {
-    args: &'a Args,
-    site: &'a mut Site,
+    bench: &'a ManyDays<'a>,
+    subscribed: &'a mut SubscribedVenue,
+    /// The reporter's database, if that is no file.
+    database: Option<&'a str>,
     caller: Caller,
-    /// The date that is open, and the one before it with its times in Unix milliseconds.
+    /// The date that is open.
     date: Date,
-    past: (Date, u64, u64),
+    past: PastDay,
     costs: Costs,
 }
 
-/// The machine's speed changes within minutes. So the first day is that of a second venue, which
-/// takes turns with the old one.
-pub(super) fn run(
-    args: &Args,
-    days: u64,
-    site: &mut Site,
-    host: &Host,
-) -> Result<Outcome, Failure> {
-    let mut old = Life::new(args, site)?;
-    for day in 1..days {
-        old.trade(false)?;
-        // The backup of the day before is the last that the measured one can build on.
-        if args.large || day + 1 == days {
-            old.backup()?;
-        }
-        old.site.venue.start_date(old.date)?;
+/// The last date that was traded, with its times in Unix milliseconds.
+#[derive(Clone, Copy)]
+struct PastDay {
+    date: Date,
+    began: u64,
+    ended: u64,
+}
+
+/// A day that was traded and archived.
+struct ClosedDay {
+    processes: Processes,
+    orders: f64,
+}
+
+impl ManyDays<'_> {
+    pub(super) fn run(&self) -> Result<Outcome, BenchError> {
+        // The young venue trades one day.
+        check_disk(&self.venue.disk, self.venue.bytes_for(self.flow.orders * (self.days + 1)))?;
+        let host = Host::probe(&[])?;
+        let folder = scratch(&self.venue.disk, "day")?;
+        let mut old = SubscribedVenue::start(self.venue, self.database(0), folder.path())
+            .map_err(|why| day_failed(&why, ""))?;
+        self.measure(&mut old, &host).map_err(|why| day_failed(&why, &old.venue.log_text(1)))
     }
-    let folder = scratch(&args.disk, "first-day").map_err(|error| error.to_string())?;
-    let args = &Args { database: args.database.iter().skip(1).cloned().collect(), ..args.clone() };
-    let mut young = (days > 1).then(|| Site::start(args, folder.path())).transpose()?;
-    let young = young.as_mut().map(|site| Life::new(args, site)).transpose()?;
-    let mut lives: Vec<_> = young.into_iter().chain([old]).collect();
-    let closed = lives.iter_mut().map(|life| life.trade(true)).collect::<Result<Vec<_>, _>>()?;
-    in_turns(&mut lives, "backup_ms", 1, Life::backup)?;
-    lives.iter_mut().zip(closed).try_for_each(|(life, day)| life.begin_next(day))?;
-    queries(args, &mut lives)?;
-    Ok(outcome(args, days, [&lives[0].costs, &lives[lives.len() - 1].costs], host))
+
+    fn database(&self, index: usize) -> Option<&str> {
+        self.databases.get(index).map(String::as_str)
+    }
+
+    /// The machine's speed changes within minutes. So the first day is that of a second, young
+    /// venue, which takes turns with the old one.
+    fn measure(&self, old: &mut SubscribedVenue, host: &Host) -> Result<Outcome, Failure> {
+        let mut old = Life::new(self, old, self.database(0))?;
+        for day in 1..self.days {
+            old.trade(false)?;
+            // The backup of the day before is the last that the measured one can build on.
+            if self.venue.large || day + 1 == self.days {
+                old.backup()?;
+            }
+            old.subscribed.venue.start_date(old.date)?;
+        }
+        let folder = scratch(&self.venue.disk, "first-day").map_err(|error| error.to_string())?;
+        let start_young = || SubscribedVenue::start(self.venue, self.database(1), folder.path());
+        let mut young = (self.days > 1).then(start_young).transpose()?;
+        let young = young.as_mut().map(|it| Life::new(self, it, self.database(1))).transpose()?;
+        let mut lives: Vec<_> = young.into_iter().chain([old]).collect();
+        let closed = lives.iter_mut().map(|it| it.trade(true)).collect::<Result<Vec<_>, _>>()?;
+        in_turns(&mut lives, "backup_ms", 1, Life::backup)?;
+        lives.iter_mut().zip(closed).try_for_each(|(life, day)| life.begin_next(day))?;
+        queries(self.venue, &mut lives)?;
+        Ok(outcome(self, &lives[0].costs, &lives[lives.len() - 1].costs, host))
+    }
 }
 
 /// Notes the median of the milliseconds that `run` returns for each venue.
@@ -91,37 +132,48 @@ fn millis_since(start: Instant) -> f64 {
 }
 
 impl<'a> Life<'a> {
-    fn new(args: &'a Args, site: &'a mut Site) -> Result<Self, Failure> {
-        stop(&mut site.subscriber);
-        let (caller, date) = (brokers::caller(&site.venue)?, Date::of(real_time()));
-        Ok(Self { args, site, caller, date, past: (date, 0, 0), costs: Costs::new() })
+    fn new(
+        bench: &'a ManyDays<'a>,
+        subscribed: &'a mut SubscribedVenue,
+        database: Option<&'a str>,
+    ) -> Result<Self, Failure> {
+        stop(&mut subscribed.subscriber);
+        let caller = brokers::caller(&subscribed.venue)?;
+        let date = Date::of(real_time());
+        let past = PastDay { date, began: 0, ended: 0 };
+        Ok(Self { bench, subscribed, database, caller, date, past, costs: Costs::new() })
     }
 
-    /// Trades a day, and waits for its archive. Returns its processes and its number of orders.
-    fn trade(&mut self, is_measured: bool) -> Result<(Processes, f64), Failure> {
-        let site = &*self.site;
-        let (mut processes, began, stored) = (Processes::of(site)?, now(), site.stored());
-        let (progress, ..) = trade(self.args, site, &self.caller, &mut processes)?;
+    /// Trades a day, and waits for its archive.
+    fn trade(&mut self, is_measured: bool) -> Result<ClosedDay, Failure> {
+        let subscribed = &*self.subscribed;
+        let mut processes = Processes::of(subscribed)?;
+        let began = now();
+        let stored = subscribed.stored();
+        let ManyDays { venue: options, flow, .. } = *self.bench;
+        let traded = trade(&subscribed.venue, options, flow, &self.caller, &mut processes)?;
         if is_measured {
             processes.end_trading()?;
-            processes.close(site)?;
+            processes.close(subscribed)?;
         } else {
-            site.venue.operate(&["day-end"]);
+            subscribed.venue.operate(&["day-end"]);
         }
-        let archived = site.venue.directory(1).join("archive").join(self.date.session(1).text());
+        let archived =
+            subscribed.venue.directory(1).join("archive").join(self.date.session(1).text());
         retry(|| Ok(archived.exists().then_some(()).ok_or("the day was not archived")?))?;
-        let orders = float(progress.orders.into_inner());
-        let grown = site.stored()["reporter"].saturating_sub(stored["reporter"]);
+        let orders = float(traded.orders);
+        let grown = subscribed.stored()["reporter"].saturating_sub(stored["reporter"]);
         self.costs.insert("archive.stored_bytes".into(), float(bytes_below(&archived)) / orders);
         self.costs.insert("reporter.grown_bytes".into(), float(grown) / orders);
-        self.past = (self.date, began, now());
+        self.past = PastDay { date: self.date, began, ended: now() };
         self.date = Date::of(self.date.midnight().after(Nanos::from_secs(86_400)));
-        Ok((processes, orders))
+        Ok(ClosedDay { processes, orders })
     }
 
     /// Starts the next date, whose first work counts as a part of the close.
-    fn begin_next(&mut self, (mut processes, orders): (Processes, f64)) -> Result<(), Failure> {
-        processes.add_to_close(|| Ok(self.site.venue.start_date(self.date)?))?;
+    fn begin_next(&mut self, day: ClosedDay) -> Result<(), Failure> {
+        let ClosedDay { mut processes, orders } = day;
+        processes.add_to_close(|| Ok(self.subscribed.venue.start_date(self.date)?))?;
         for (name, it) in processes.measured() {
             let cpu_us = float(it.cpu_ns + it.close_cpu_ns) / orders / 1e3;
             self.costs.insert(format!("{name}.cpu_us"), cpu_us);
@@ -135,28 +187,27 @@ impl<'a> Life<'a> {
     /// Milliseconds of a command.
     fn rialto(&self, words: &[&str]) -> Result<f64, Failure> {
         let start = Instant::now();
-        output(self.site.venue.command(1, words).stdout(Stdio::null()))?;
+        output(self.subscribed.venue.command(1, words).stdout(Stdio::null()))?;
         Ok(millis_since(start))
     }
 
     fn backup(&self) -> Result<f64, Failure> {
-        let backup = self.site.venue.path("backup");
-        let words = ["backup", &backup, "--days", &self.site.copies];
+        let backup = self.subscribed.venue.path("backup");
+        let words = ["backup", &backup, "--days", &self.subscribed.copies];
         // An earlier release has no such option.
-        let time = self.rialto(&words[..if self.args.programs.is_some() { 2 } else { 4 }])?;
+        let time =
+            self.rialto(&words[..if self.bench.venue.programs.is_some() { 2 } else { 4 }])?;
         fs::remove_dir_all(backup)?;
         Ok(time)
     }
 
     /// Milliseconds of `rialto report`. Words in capitals stand for this venue's date and paths.
     fn report(&self, words: &str) -> Result<f64, Failure> {
-        let (venue, out) = (&self.site.venue, self.site.venue.path("out"));
+        let (venue, out) = (&self.subscribed.venue, self.subscribed.venue.path("out"));
         let own = |name| venue.directory(1).join(name).display().to_string();
         let words = words.split(' ').map(|word| match word {
-            "DATE" => self.past.0.to_string(),
-            "DB" => {
-                self.args.database.first().cloned().unwrap_or_else(|| own("reporter/report.db"))
-            }
+            "DATE" => self.past.date.to_string(),
+            "DB" => self.database.map_or_else(|| own("reporter/report.db"), str::to_owned),
             "LOGS" => own("logs"),
             "ARCHIVE" => own("archive"),
             "OUT" => out.clone(),
@@ -171,7 +222,7 @@ impl<'a> Life<'a> {
     }
 
     fn get(&self, path: &str) -> Result<f64, Failure> {
-        let (date, began, ended) = self.past;
+        let PastDay { date, began, ended } = self.past;
         let span = format!("startTime={began}&endTime={ended}");
         let path = path.replace("SPAN", &span).replace("DATE", &date.to_string());
         let start = Instant::now();
@@ -183,8 +234,8 @@ impl<'a> Life<'a> {
 }
 
 /// The reports and REST requests about the past date, its export, and a new host's database.
-fn queries(args: &Args, lives: &mut [Life<'_>]) -> Result<(), Failure> {
-    let account = account(if args.large { REST_FIRM } else { 1 }, 0);
+fn queries(options: &VenueOptions, lives: &mut [Life<'_>]) -> Result<(), Failure> {
+    let account = account(if options.large { REST_FIRM } else { 1 }, 0);
     let mut report = |words: &str| {
         let name = format!("report.{}_ms", words.split(' ').next().unwrap_or_default());
         in_turns(lives, &name, RUNS, |life| life.report(&format!("{words} --database DB")))
@@ -195,7 +246,7 @@ fn queries(args: &Args, lives: &mut [Life<'_>]) -> Result<(), Failure> {
         report(&format!("{words} --from DATE --to DATE --format=csv"))?;
     }
     report("reconcile --date DATE --logs LOGS --archive ARCHIVE")?;
-    let archive = if args.programs.is_some() { "" } else { " --archive ARCHIVE" };
+    let archive = if options.programs.is_some() { "" } else { " --archive ARCHIVE" };
     report(&format!("regulators --date DATE --out OUT{archive}"))?;
     for (name, path) in [
         ("orders", "/v1/orders?SPAN"),
@@ -206,8 +257,8 @@ fn queries(args: &Args, lives: &mut [Life<'_>]) -> Result<(), Failure> {
         in_turns(lives, &format!("rest.{name}_ms"), RUNS, |life| life.get(path))?;
     }
     let mut fill = "run --once".to_owned();
-    if args.large {
-        let is_pruned = || lives.iter().all(|life| life.site.archived() <= KEPT_DAYS);
+    if options.large {
+        let is_pruned = || lives.iter().all(|life| life.subscribed.archived() <= KEPT_DAYS);
         retry(|| Ok(is_pruned().then_some(()).ok_or("old days stay")?))?;
         fill = format!("load --from DATE --firm {}", code(REST_FIRM));
     }
@@ -215,16 +266,17 @@ fn queries(args: &Args, lives: &mut [Life<'_>]) -> Result<(), Failure> {
     in_turns(lives, "new_database_ms", 1, |life| life.report(&fill))
 }
 
-fn outcome(args: &Args, days: u64, [first, last]: [&Costs; 2], host: &Host) -> Outcome {
+fn outcome(bench: &ManyDays<'_>, first: &Costs, last: &Costs, host: &Host) -> Outcome {
+    let ManyDays { venue, flow, days, .. } = *bench;
     let mut json =
-        json!({ "host": host, "orders": args.orders, "days": days, "large": args.large });
+        json!({ "host": host, "orders": flow.orders, "days": days, "large": venue.large });
     let mut text = format!("{:26}{:>12}{:>12}{:>8}\n", "", "day 1", format!("day {days}"), "ratio");
     let mut figures = Figures::new();
     for ((name, first), last) in first.iter().zip(last.values()) {
         let ratio = if *first > 0.0 { format!("{:.2}", last / first) } else { "-".to_owned() };
         let _infallible = writeln!(text, "{name:26}{first:12.2}{last:12.2}{ratio:>8}");
-        (json["first"][name], json["last"][name]) =
-            (hundredths(*first).into(), hundredths(*last).into());
+        json["first"][name] = hundredths(*first).into();
+        json["last"][name] = hundredths(*last).into();
         figures.insert(name.clone(), Figure::once(Better::Lower, *last));
     }
     text.push_str(
