@@ -75,8 +75,8 @@ part() {
             build_releases
             cargo nextest run "${ALL[@]}" --profile long --filterset 'test(long::)'
             ;;
-        dpdk-aeron | drawing)
-            RIALTO_DRAWING=1 cargo nextest run "${ALL[@]}" --profile long --filterset "$CLUSTERS" \
+        dpdk-aeron)
+            RIALTO_DPDK_AERON=1 cargo nextest run "${ALL[@]}" --profile long --filterset "$CLUSTERS" \
                 --config "target.'cfg(unix)'.runner = '$PWD/hwconfig/lab.sh'"
             ;;
         disks)

@@ -1,7 +1,7 @@
 //! `rialto bench all`: runs one bench after another, each in a process of its own, and makes one
 //! result of theirs.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::process::Stdio;
 use std::time::Instant;
 
@@ -13,9 +13,9 @@ use crate::harness::durability::Durability;
 use crate::harness::figures::Figures;
 use crate::harness::host::Host;
 use crate::harness::outcome::Outcome;
-use crate::harness::programs::{has_venue, this};
+use crate::harness::programs::{beside, has_venue, this};
 use crate::harness::scratch;
-use crate::others::{CLUSTER, Other, REPORT};
+use crate::{drill, report};
 
 /// Arguments of `rialto bench all`.
 #[derive(Clone, Debug, clap::Args)]
@@ -29,7 +29,7 @@ use crate::others::{CLUSTER, Other, REPORT};
 pub(crate) struct Args {
     #[command(flatten)]
     options: Common,
-    /// Run only these benches.
+    /// Run only these benches. `cluster` runs `rialto cluster drill`.
     #[arg(long, value_name = "BENCH,...", value_delimiter = ',', value_parser = BENCHES)]
     only: Vec<String>,
     /// When the nodes confirm an order, in the benches that run nodes.
@@ -57,7 +57,7 @@ const WITH_NODES: [&str; 7] = ["commit", "wire", "sessions", "rate", "flood", "a
 
 /// Runs the benches, and prints their results.
 pub(crate) fn run(args: &Args) -> Result<(), BenchError> {
-    let Args { options, only, durability, recorded } = args;
+    let Args { options, only, .. } = args;
     let scratch = scratch(rialto_local::scratch::temp_dir_on_disk(), "all")?;
     let host = Host::probe(&[0])?;
     let (mut json, mut seconds) = (Map::new(), Map::new());
@@ -73,24 +73,18 @@ pub(crate) fn run(args: &Args) -> Result<(), BenchError> {
         }
         eprintln!("bench: {bench}");
         let start = Instant::now();
-        let file = scratch.path().join(bench);
-        let mut command = this()?;
-        command.arg(bench).args(options.quick.then_some("--quick")).arg("--outcome").arg(&file);
-        if bench == "engine" && !recorded.is_empty() {
-            command.arg("--recorded").args(recorded);
-        }
-        if WITH_NODES.contains(&bench) {
-            command.arg(format!("--durability={durability}"));
-        }
-        let status = command.stdin(Stdio::null()).status().map_err(BenchError::file(bench))?;
+        let measured = measure(bench, args, &scratch.path().join(bench));
         seconds.insert(bench.to_owned(), json!(start.elapsed().as_secs()));
-        if !status.success() {
-            failed.push(bench);
-            text.push("failed\n".to_owned());
-            json.insert(bench.to_owned(), json!({ "failed": status.to_string() }));
-            continue;
-        }
-        let outcome = Outcome::read(&file)?;
+        let outcome = match measured {
+            Ok(outcome) => outcome,
+            Err(error) => {
+                eprintln!("bench: {error}");
+                failed.push(bench);
+                text.push("failed\n".to_owned());
+                json.insert(bench.to_owned(), json!({ "failed": error.to_string() }));
+                continue;
+            }
+        };
         outcome.write_distributions(bench, options)?;
         text.extend(outcome.warning.map(|warning| warning + "\n"));
         text.push(outcome.text);
@@ -104,20 +98,35 @@ pub(crate) fn run(args: &Args) -> Result<(), BenchError> {
     if failed.is_empty() { Ok(()) } else { Err(BenchError::Failed(failed.join(", "))) }
 }
 
-/// Why a bench cannot run on this machine; none if it can.
-fn lacks(bench: &str) -> Option<String> {
-    match bench {
-        "api" => crate::api::lacks(),
-        "fix" => has_venue(crate::fix::GATEWAY).err().map(|error| error.to_string()),
-        _ => other(bench)?.lacks(),
+/// Runs a bench in another process, which leaves its result in `file`.
+fn measure(bench: &str, args: &Args, file: &Path) -> Result<Outcome, BenchError> {
+    let Args { options, durability, recorded, .. } = args;
+    if bench == "cluster" {
+        return drill::run(options);
     }
+    let mut command = this()?;
+    command.arg(bench).args(options.quick.then_some("--quick")).arg("--outcome").arg(file);
+    if bench == "engine" && !recorded.is_empty() {
+        command.arg("--recorded").args(recorded);
+    }
+    if WITH_NODES.contains(&bench) {
+        command.arg(format!("--durability={durability}"));
+    }
+    let status = command.stdin(Stdio::null()).status().map_err(BenchError::file(bench))?;
+    if !status.success() {
+        return Err(BenchError::Program { program: bench.to_owned(), said: status.to_string() });
+    }
+    Outcome::read(file)
 }
 
-/// The program that has this bench, if it is not this one.
-fn other(bench: &str) -> Option<&'static Other> {
-    match bench {
-        "report" => Some(&REPORT),
-        "cluster" => Some(&CLUSTER),
+/// Why a bench cannot run on this machine; none if it can.
+fn lacks(bench: &str) -> Option<String> {
+    let missing = match bench {
+        "api" => return crate::api::lacks(),
+        "fix" => has_venue(crate::fix::GATEWAY).err(),
+        "report" => beside(report::PROGRAM).err(),
+        "cluster" => beside(drill::PROGRAM).err(),
         _ => None,
-    }
+    };
+    missing.map(|error| error.to_string())
 }

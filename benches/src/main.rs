@@ -13,14 +13,15 @@ mod all;
 mod api;
 mod commit;
 mod day;
+mod drill;
 mod engine;
 mod error;
 mod feed;
 mod fix;
 mod harness;
-mod others;
 mod page;
 mod replay;
+mod report;
 mod store;
 mod training;
 mod wire;
@@ -94,9 +95,7 @@ enum Bench {
     /// Measure how fast a recorded day is played through a node, next to the reading of its file.
     Replay(replay::Args),
     /// Measure how fast the reporter stores events in a database, and answers questions.
-    Report(others::Args),
-    /// Measure how long brokers cannot trade after the leader of a cluster fails.
-    Cluster(others::Args),
+    Report(report::Args),
     /// Run all benches, and make one result of theirs.
     All(all::Args),
     /// Write the figures of a result into the tables of a Markdown page.
@@ -149,8 +148,7 @@ fn run(bench: &Bench) -> Result<(), BenchError> {
         Bench::Api(args) => api::run(args),
         Bench::Fix(args) => fix::run(args),
         Bench::Replay(args) => replay::run(args)?.finish("replay", &args.options),
-        Bench::Report(args) => others::REPORT.run(args)?.finish("report", &args.options()),
-        Bench::Cluster(args) => others::CLUSTER.run(args)?.finish("cluster", &args.options()),
+        Bench::Report(args) => report::run(args)?.finish("report", &args.options),
         Bench::All(args) => all::run(args),
         Bench::Page(args) => page::run(args),
         Bench::CommitNodes(args) => commit::run_nodes(args),

@@ -12,7 +12,6 @@ use serde::Deserialize as _;
 use serde_json::{Value, json};
 
 use crate::error::BenchError;
-use crate::harness::compare::result_file;
 use crate::harness::figures::Figure;
 
 /// Arguments of `rialto bench page`.
@@ -27,8 +26,9 @@ use crate::harness::figures::Figure;
     medians, except in cells with `-`. Figures of benches that did not run stay as they are. \
     docs/reference/performance.md is such a page.")]
 pub(crate) struct Args {
-    /// What `rialto bench all --json` printed; with `--run`, what a single bench printed.
-    #[arg(value_name = "RESULT", value_parser = result_file)]
+    /// What `rialto bench all --json` printed; with `--run`, what a single bench or
+    /// `rialto cluster drill --json` printed.
+    #[arg(value_name = "RESULT")]
     result: PathBuf,
     /// The page to change.
     #[arg(value_name = "PAGE")]

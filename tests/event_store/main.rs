@@ -3,8 +3,6 @@
 #![allow(clippy::unwrap_used, clippy::print_stdout)]
 
 mod background;
-#[path = "../../src/libraries/reports/src/bench/commands.rs"]
-mod commands;
 mod crash;
 mod cutting;
 mod damage;

@@ -6,10 +6,10 @@ use rialto::engine::{Capacity, Engine, IndexSeed, SAMPLE_INTERVAL, StateSample};
 use rialto::event_store::{LogKind, Options, Writer};
 use rialto::types::command::*;
 use rialto::types::*;
+use rialto_site::commands::At;
 use zerocopy::FromZeros as _;
 
 use super::{SEGMENT, Scratch};
-use crate::commands::At;
 
 /// Both logs, completely committed and without a writer.
 pub(crate) struct Venue(Scratch);

@@ -5,8 +5,6 @@
 #[cfg(all(feature = "aeron", feature = "dpdk"))]
 mod aeron_port;
 mod agents;
-#[path = "../../src/libraries/reports/src/bench/commands.rs"]
-mod commands;
 mod datagrams;
 mod fairness;
 mod hostile;

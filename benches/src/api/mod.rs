@@ -33,7 +33,7 @@ use crate::harness::programs::has_venue;
 /// The program under test.
 const SERVER: &str = "rialto-api";
 
-/// Arguments of `rialto bench api`. The alias `rialto api bench` declares the first three.
+/// Arguments of `rialto bench api`.
 #[derive(Debug, clap::Args)]
 #[command(
     after_help = "rialto, rialto-venue and rialto-api of the same build must be in this program's \
@@ -60,9 +60,6 @@ pub(crate) struct Args {
     /// When the node confirms an order.
     #[arg(long, value_enum, default_value_t)]
     durability: Durability,
-    /// Set by `rialto api bench`: leave the host and the figures out of the JSON.
-    #[arg(long, hide = true)]
-    bare: bool,
     #[command(flatten)]
     options: Common,
 }
@@ -71,7 +68,7 @@ pub(crate) fn run(args: &Args) -> Result<(), BenchError> {
     let options = &args.options;
     has_venue(SERVER)?;
     let needs_host = options.json || options.has_files();
-    let host = (needs_host && !args.bare).then(|| Host::probe(&[0])).transpose()?;
+    let host = needs_host.then(|| Host::probe(&[0])).transpose()?;
     let measured = match args.crowd {
         Some(size) => crowd::measure(size, options.at_most(args.seconds, 2), args.durability)
             .map(|it| (json!({ "crowd": it }), it.text())),
@@ -87,11 +84,7 @@ pub(crate) fn run(args: &Args) -> Result<(), BenchError> {
         let figures = figures(&json);
         return Outcome::new(&host, json, text + "\n", &figures).finish("api", options);
     }
-    if options.json {
-        println!("{json}");
-    } else {
-        println!("{text}");
-    }
+    println!("{text}");
     Ok(())
 }
 

@@ -13,9 +13,8 @@ use rialto::types::{
     Date, Epoch, FirmCode, FrameHeader, FrameSink, Line, Nanos, PortId, Price, Quantity, Record,
     Side, Symbol, TimeInForce, UserRefNum,
 };
+use rialto_site::commands::At;
 use zerocopy::FromZeros;
-
-use super::commands::At;
 
 /// Open orders of the firm.
 pub(super) const ORDERS: u32 = 100_000;

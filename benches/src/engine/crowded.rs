@@ -6,10 +6,10 @@ use rialto::engine::{Engine, IndexSeed, MEMORY_SEGMENT_BYTES};
 use rialto::order_manager::Capacity;
 use rialto::types::command::NewOrder;
 use rialto::types::{Epoch, FRAME_COMMANDS_MAX, PortId, Side};
+use rialto_site::commands::At;
 use rialto_workloads::{Crowd, MarketWriter, OPENING, TICK, apply, symbol};
 
 use super::bulk::Nowhere;
-use super::commands::At;
 use crate::error::BenchError;
 
 const CROWD: Crowd = Crowd { firms: 100, ports: 200, accounts: 1_000 };

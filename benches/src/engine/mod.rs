@@ -6,8 +6,6 @@
 //! a request takes through all agents of a node.
 
 mod bulk;
-#[path = "../../../src/libraries/reports/src/bench/commands.rs"]
-mod commands;
 mod crowded;
 mod flows;
 mod limits;

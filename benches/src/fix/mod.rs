@@ -48,9 +48,6 @@ pub(crate) struct Args {
     /// When the node confirms an order.
     #[arg(long, value_enum, default_value_t)]
     durability: Durability,
-    /// Set by `rialto fix bench`: leave the host and the figures out of the JSON.
-    #[arg(long, hide = true)]
-    bare: bool,
     #[command(flatten)]
     options: Common,
 }
@@ -91,7 +88,7 @@ struct Report {
 
 pub(crate) fn run(args: &Args) -> Result<(), BenchError> {
     let options = &args.options;
-    if !args.bare && (options.json || options.has_files()) {
+    if options.json || options.has_files() {
         let host = Host::probe(&[0])?;
         let report = report(args)?;
         let mut json = json!(report);
@@ -99,12 +96,7 @@ pub(crate) fn run(args: &Args) -> Result<(), BenchError> {
         json["host"]["durability"] = json!(args.durability);
         return Outcome::new(&host, json, table(&report), &figures(&report)).finish("fix", options);
     }
-    let report = report(args)?;
-    if options.json {
-        println!("{}", serde_json::to_string(&report).expect("a struct of numbers and strings"));
-    } else {
-        print!("{}", table(&report));
-    }
+    print!("{}", table(&report(args)?));
     Ok(())
 }
 

@@ -10,7 +10,7 @@ use serde_json::{Value, json};
 use super::Common;
 use super::compare::Comparison;
 use super::distribution::{self, Distributions};
-use super::figures::Figures;
+use super::figures::{Better, Figure, Figures};
 use super::host::Host;
 use crate::error::BenchError;
 
@@ -30,6 +30,15 @@ pub(crate) struct Outcome {
     pub(crate) distributions: Distributions,
 }
 
+/// A figure in the JSON result of another program.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Pointer {
+    pub(crate) name: &'static str,
+    /// A JSON pointer.
+    pub(crate) place: &'static str,
+    pub(crate) better: Better,
+}
+
 /// The name of the file in which a process inside a lab leaves its result.
 const FILE: &str = "outcome";
 
@@ -40,6 +49,14 @@ impl Outcome {
         let warning = host.warning().map(str::to_owned);
         let about = host.lines().join("\n") + "\n";
         Self { json, text, host: host.line(), about, warning, distributions: Vec::new() }
+    }
+
+    /// The result that another program has measured. Its text lists the figures.
+    pub(crate) fn of_program(host: &Host, json: Value, pointers: &[Pointer]) -> Self {
+        let figures = figures_in(&json, pointers);
+        let lines =
+            figures.iter().map(|(name, figure)| format!("{name:24} {:>12}\n", figure.value));
+        Self::new(host, json, lines.collect(), &figures)
     }
 
     /// Adds distributions to the result, for the files of `--histograms`.
@@ -114,4 +131,13 @@ impl Outcome {
         let Some(path) = &options.report else { return Ok(()) };
         fs::write(path, format!("{:#}\n", self.json)).map_err(BenchError::file(path))
     }
+}
+
+/// The figures that a result has.
+pub(crate) fn figures_in(result: &Value, pointers: &[Pointer]) -> Figures {
+    let found = pointers.iter().filter_map(|&Pointer { name, place, better }| {
+        let value = result.pointer(place)?.as_f64()?;
+        Some((name.to_owned(), Figure::once(better, value)))
+    });
+    found.collect()
 }

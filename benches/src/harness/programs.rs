@@ -2,7 +2,7 @@
 //! build.
 
 use std::path::PathBuf;
-use std::process::Command;
+use std::process::{Command, Stdio};
 use std::time::Duration;
 use std::{env, io};
 
@@ -96,6 +96,13 @@ pub(crate) fn last_line(
 /// Reads the line of JSON with which another process of the bench reports.
 pub(crate) fn result<T: DeserializeOwned>(line: String) -> Result<T, BenchError> {
     serde_json::from_str(&line).map_err(|source| BenchError::Speech { line, source })
+}
+
+/// Runs a program that reports its progress on standard error, and returns the JSON object in the
+/// last line of its output.
+pub(crate) fn last_json(command: &mut Command) -> Result<serde_json::Value, BenchError> {
+    let text = said(command.stderr(Stdio::inherit()))?;
+    result(text.lines().last().unwrap_or_default().to_owned())
 }
 
 /// Runs a program to its successful end, and returns what it wrote to its standard output.

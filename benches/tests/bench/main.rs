@@ -9,6 +9,7 @@ mod day;
 mod feed;
 mod page;
 mod replay;
+mod report;
 mod store;
 #[cfg(feature = "dpdk")]
 mod two_hosts;

@@ -53,20 +53,24 @@ mod long {
     #[test]
     fn the_engine_and_the_services_have_the_figures_of_the_page() {
         let _alone = crate::alone();
-        for (bench, arguments, run) in [
-            ("engine", "--rounds 1 --shorten 1000", "engine"),
-            ("fix", "--seconds 1 --sessions 2", "fix"),
-            ("report", "--events 100000", "report"),
-            ("cluster", "--kills 1 --pauses 1 --partitions 1 --unplugs 1", "cluster-long"),
+        for (bench, arguments) in [
+            ("engine", "--rounds 1 --shorten 1000"),
+            ("fix", "--seconds 1 --sessions 2"),
+            ("report", "--events 100000"),
         ] {
-            let directory = tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR")).unwrap();
-            let files = directory.path().join(bench);
-            let mut arguments: Vec<_> = arguments.split(' ').collect();
-            if matches!(bench, "report" | "cluster") {
-                arguments.extend(["--dir", files.to_str().unwrap()]);
-            }
-            let (result, _) = figures(bench, &arguments);
-            assert_fills(run, &result);
+            let (result, _) = figures(bench, &arguments.split(' ').collect::<Vec<_>>());
+            assert_fills(bench, &result);
         }
+    }
+
+    #[test]
+    fn the_drill_has_the_figures_of_the_page() {
+        let _alone = crate::alone();
+        let directory = tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR")).unwrap();
+        let faults = ["--kills=1", "--pauses=1", "--partitions=1", "--unplugs=1"];
+        let mut drill = rialto_site::rialto();
+        drill.args(["cluster", "drill", "--json"]).args(faults).current_dir(&directory);
+        let printed = rialto_site::prints(&mut drill);
+        assert_fills("cluster-long", &serde_json::from_str(&printed).unwrap());
     }
 }

@@ -17,9 +17,8 @@ use rialto::types::{
     Nanos, Phase, PortId, Price, Quantity, Record, RiskKey, RiskScope, SessionId, Side, Symbol,
     TimeInForce, TradeSide, TradeTerms, UserRefNum, split_record,
 };
+use rialto_site::commands::At;
 use zerocopy::FromZeros;
-
-use crate::commands::At;
 
 const CAPACITY: Capacity = Capacity {
     orders: 2_048,

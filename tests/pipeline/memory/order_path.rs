@@ -10,11 +10,11 @@ use rialto::net::{ClientConnection, ClientHost, MemoryDevice, NetEvent, StackCon
 use rialto::sys::alloc_count::{counted, counted_bytes, counted_held, uncounted};
 use rialto::types::command::{CommandHeader, NewOrder, PortUp, SetPhase};
 use rialto::types::{Epoch, Line, Nanos, Phase, PortId, Price, Record, Side, TimeInForce};
+use rialto_site::commands::At;
 use zerocopy::FromZeros as _;
 
 use super::exchange::{Exchange, SEGMENT_BYTES, Wire};
 use crate::agents::Core;
-use crate::commands::At;
 use crate::network::{
     THEIRS, connect, host, kernel, loopback, send_datagram, stack, tcp, tcp_and_udp,
 };

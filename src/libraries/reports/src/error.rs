@@ -237,12 +237,6 @@ pub enum ReportError {
         /// Description of the problem.
         what: String,
     },
-    /// The engine refused a command of the benchmark.
-    #[error("the market of the bench failed: {what}")]
-    Bench {
-        /// Description of the problem.
-        what: String,
-    },
     /// There is no key for personal data.
     #[error(
         "no key for personal data: name its file with --key, or set RIALTO_PEOPLE_KEY to the key"

@@ -10,7 +10,6 @@
 
 mod admission;
 mod app;
-mod bench;
 mod books;
 mod connections;
 mod day_start;
@@ -82,8 +81,6 @@ enum Command {
     /// Move the keys of a keys file into the venue's log; a step of `rialto migrate`.
     #[command(hide = true)]
     Migrate(migrate::Args),
-    /// Benchmark this server against a node of its own; an alias of `rialto bench api`.
-    Bench(bench::Args),
     /// Print the `OpenAPI` document that `/openapi.json` serves.
     Openapi,
 }
@@ -99,7 +96,6 @@ fn main() -> ExitCode {
             Command::Key(args) => key_commands::run(args),
             Command::Link(args) => link::run(args),
             Command::Migrate(args) => migrate::run(args),
-            Command::Bench(args) => bench::run(args),
             Command::Openapi => openapi::print(),
         });
     match done {
@@ -121,7 +117,7 @@ mod tests {
         key_commands migrate sessions rate_limit replay term connections proxies relay settings \
         reload host_allowlist onboarding pending tape shares books day_start market order_entry \
         history views hub open_streams app viewers rows admission rest stream openapi page router \
-        low_priority server serve bench main";
+        low_priority server serve main";
 
     #[test]
     fn modules_import_in_one_direction() {

@@ -11,7 +11,6 @@
 
 mod access;
 mod application;
-mod bench;
 mod checkpoint;
 mod command_ids;
 mod connection;
@@ -79,8 +78,6 @@ enum Command {
         #[arg(value_name = "VERSION")]
         fix_version: Version,
     },
-    /// Compare order latency over FIX with that over OUCH.
-    Bench(bench::Args),
 }
 
 fn main() -> ExitCode {
@@ -97,7 +94,6 @@ fn main() -> ExitCode {
                 write!(io::stdout(), "{}", rules::dictionary_file(*fix_version))
                     .map_err(Failure::from)
             }
-            Command::Bench(args) => bench::run(args),
         });
     match result {
         Ok(()) => ExitCode::SUCCESS,

@@ -72,8 +72,9 @@ enum Command {
     /// Applicants for accounts: list them, read or erase their personal data, record decisions.
     #[command(subcommand)]
     People(people::Command),
-    /// Measure how fast events are stored in a database, and how fast it answers queries.
-    Bench(bench::Args),
+    /// Time the database and its queries for `rialto bench report`, which runs this.
+    #[command(hide = true)]
+    Measure(bench::Args),
 }
 
 fn main() -> ExitCode {
@@ -123,7 +124,7 @@ fn execute(command: &Command) -> Result<ExitCode, ReportError> {
         Command::Candles(args) => ask::run(Question::Candles, args),
         Command::Audit(args) => ask::run(Question::Audit, args),
         Command::People(command) => people::run(command),
-        Command::Bench(args) => bench::run(args),
+        Command::Measure(args) => bench::run(args),
     };
     done.map(|()| ExitCode::SUCCESS)
 }

@@ -78,7 +78,7 @@ fn every_report_agrees(database: &Location) {
                 assert!(done.days == facts.day as u64 && done.rows > 2_000 && done.balances > 20);
             }
             // These report nothing of the past.
-            "run" | "load" | "status" | "people" | "bench" | "help" => {}
+            "run" | "load" | "status" | "people" | "help" => {}
             _ => panic!("compare `rialto report {command}` with the history here"),
         }
     }

@@ -2,8 +2,6 @@
 
 #![allow(clippy::unwrap_used)]
 
-#[path = "../../../../libraries/reports/src/bench/commands.rs"]
-mod commands;
 #[path = "../../../archive/tests/archive/scratch.rs"]
 mod scratch;
 

@@ -205,18 +205,6 @@ fn it_goes_on_with_the_log_of_another_node() {
 }
 
 #[test]
-fn the_bench_makes_a_day_that_agrees_with_the_engine_to_the_last_unit() {
-    let scratch = Scratch::new();
-    let mut command = program();
-    command.args(["bench", "--json", "--reconcile", "--events", "190000", "--dir"]);
-    let output = command.arg(scratch.join("bench")).output().unwrap();
-    let measured: serde_json::Value = serde_json::from_slice(&output.stdout).unwrap();
-    assert_eq!(measured["differences"], 0, "{measured}");
-    assert!(measured["orders"].as_u64().unwrap() > 10_000, "{measured}");
-    assert!(!scratch.join("bench").exists());
-}
-
-#[test]
 fn each_day_is_reconciled_at_its_end_and_the_node_keeps_its_logs_until_then() {
     let scratch = Scratch::new();
     let (database, reported) = (scratch.file(), scratch.logs().join("reported"));

@@ -4,11 +4,11 @@ use rialto::types::command::{CommandHeader, Halt, IssueDefine, PortDefine, PortU
 use rialto::types::{Epoch, FirmCode, Isin, Lei, Nanos, Phase, PortId, PortKind, Symbol};
 use rialto_reports::{Filter, Question, Reports, Supervision};
 use rialto_site::Random;
+use rialto_site::commands::At;
 use rialto_site::history::{ALFA, BETA, day_end};
 use zerocopy::FromZeros as _;
 
 use crate::answers::{in_both, told};
-use crate::commands::At;
 use crate::history::exported;
 use crate::scratch::new_exchange;
 use crate::{ask, catch_up, reconciled, rows};

@@ -7,11 +7,11 @@ use rialto::types::{AccountId, ActionKind, ActionTerms, Date, Isin, Nanos, Symbo
 use rialto_config::Zone;
 use rialto_config::market::Market;
 use rialto_reports::{Filter, Question, Reports};
+use rialto_site::commands::At;
 use rialto_site::history::{ALFA, BETA, day_end};
 use zerocopy::FromZeros as _;
 
 use crate::answers::balances;
-use crate::commands::At;
 use crate::scratch::new_exchange;
 use crate::{ask, catch_up, reconciled};
 

@@ -1,10 +1,10 @@
 """Sets up three hosts as docs/operating/getting-started.md says, and trades before and after the
 leader's host dies. Runs inside `hwconfig/lab.sh --nodes 3`, in an empty directory.
 
-usage: namespaces.py SOURCE RIALTO [dpdk | drawing]
+usage: namespaces.py SOURCE RIALTO [dpdk | dpdk-aeron]
 
 Each host has its own /etc, /var/lib and /dev/shm. `scp` and `systemctl` are played by this script.
-`drawing` takes the commands around `init` from docs/operating/cluster.md.
+`dpdk-aeron` takes the commands around `init` from docs/operating/cluster.md.
 """
 
 import hashlib
@@ -25,9 +25,9 @@ from pathlib import Path
 
 SOURCE, RIALTO = Path(sys.argv[1]), Path(sys.argv[2])
 DPDK = sys.argv[3:] == ["dpdk"]
-DRAWING = sys.argv[3:] == ["drawing"]
+DPDK_AERON = sys.argv[3:] == ["dpdk-aeron"]
 SERVICE = "10.9.0.1"
-OUCH = ("10.9.0.2" if DPDK else "10.9.5.1" if DRAWING else SERVICE) + ":9001"
+OUCH = ("10.9.0.2" if DPDK else "10.9.5.1" if DPDK_AERON else SERVICE) + ":9001"
 DPDK_SETTINGS = f"""
 order_entry = {{ backend = "dpdk", listen = "{OUCH}" }}
 dpdk.device = "net_af_packet0,iface=card"
@@ -79,7 +79,7 @@ def prepare() -> None:
     os.environ["PATH"] = f"{PROGRAMS}:{os.environ['PATH']}"
     os.environ.pop("RIALTO_CONFIG", None)
     run(["mount", "-t", "tmpfs", "none", "/dev/shm"])
-    if DRAWING:
+    if DPDK_AERON:
         run(["sh", "-ec", CARDS_SWITCH])
     for host in (1, 2, 3):
         Path(f"/dev/shm/{host}").mkdir()
@@ -87,11 +87,11 @@ def prepare() -> None:
         (own / "lib").mkdir(parents=True)
         (own / "etc").mkdir()
         shutil.copy("/etc/ld.so.cache", own / "etc")
-        if DPDK or DRAWING:
+        if DPDK or DPDK_AERON:
             inside = ["ip", "netns", "exec", f"node{host}"]
             pair = f"ip link add card{host} type veth peer name card netns node{host}"
             run(pair.split())
-            run(f"ip link set card{host} master {'trading' if DRAWING else 'front'} up".split())
+            run(f"ip link set card{host} master {'trading' if DPDK_AERON else 'front'} up".split())
             run([*inside, "ip", "link", "set", "card", "up"])
             run([*inside, "ethtool", "-K", "front", "tx", "off", "tso", "off", "gso", "off"])
     shutil.copy(SOURCE / "hwconfig/market-small.toml", HOSTS / "1/market.toml")
@@ -124,7 +124,7 @@ def operate(host: int, words: list[str]) -> None:
         case ["scp", remote, "."]:
             path = remote.removeprefix("10.9.1.1:/var/")
             shutil.copy(HOSTS / "1" / path, HOSTS / str(host))
-        case ["rialto", "init", *_] if DRAWING:
+        case ["rialto", "init", *_] if DPDK_AERON:
             typed = commands("cluster.md", "### With DPDK and Aeron")
             typed = typed.replace("--nic 0000:81:00.0", "--nic ens3f0 --root server.txt")
             run(on(host, ["sh", "-ec", typed.replace("0000:81:00.0", "net_af_packet0,iface=card")]))
@@ -244,7 +244,7 @@ def main() -> None:
     eventually("an offer", lambda: "accepted" in over_ouch("BETA01", "sell 1000 ACME 25.00"))
     trade(key)
     print("traded before the failover")
-    if DRAWING:
+    if DPDK_AERON:
         time.sleep(3)  # The warning takes 2 s.
         eventually("multicast", lambda: (host := holder()) and multicasts(host))
         share_the_group()

@@ -20,7 +20,7 @@ fn three_commands_a_host_lead_to_trades_over_ouch_fix_and_rest_at_one_address() 
 mod long {
     #[test]
     fn two_options_of_init_make_a_venue_with_dpdk_and_aeron() {
-        super::story(&["drawing"]);
+        super::story(&["dpdk-aeron"]);
     }
 
     #[test]

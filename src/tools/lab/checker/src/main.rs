@@ -101,7 +101,7 @@ struct Arguments {
     released: Option<PathBuf>,
     /// Runs a cluster with DPDK and Aeron, on several threads and on cards where the kernel has no
     /// address. The programs must be built with Aeron.
-    #[arg(long, visible_alias = "drawing")]
+    #[arg(long)]
     dpdk_aeron: bool,
     /// Gives each host a block device with this file system, for the faults of disks. Snapshots,
     /// retention, archiving, pruning and backups run meanwhile. Needs root, FUSE and xfsprogs.

@@ -18,6 +18,7 @@
 mod broker;
 mod cluster;
 mod command;
+pub mod commands;
 mod config;
 mod deadlines;
 pub mod fix;

@@ -73,11 +73,11 @@ pub struct VenuePlan {
 
 impl VenuePlan {
     /// A lone host, or a cluster, with all companions and `hwconfig/market-small.toml`. With
-    /// `RIALTO_DRAWING` in the environment, a cluster has DPDK, Aeron and several threads.
+    /// `RIALTO_DPDK_AERON` in the environment, a cluster has DPDK, Aeron and several threads.
     pub fn new(hosts: u32) -> Self {
         let market = SMALL_MARKET.to_owned();
         let plan = Self { hosts, programs: Program::ALL.to_vec(), market, ..Self::default() };
-        if hosts > 1 && std::env::var_os("RIALTO_DRAWING").is_some() {
+        if hosts > 1 && std::env::var_os("RIALTO_DPDK_AERON").is_some() {
             return plan
                 .backend(Backend::Cards)
                 .transport(Transport::Aeron)

@@ -22,7 +22,7 @@ use rialto_protocol::types::{
 use zerocopy::FromZeros;
 
 use super::Facts;
-use super::commands::At;
+use crate::commands::At;
 
 const SEGMENT_BYTES: u64 = 1 << 20;
 /// 2026-11-23 14:30 UTC.

@@ -11,8 +11,6 @@ macro_rules! internal {
     }};
 }
 
-#[path = "../../../../../libraries/reports/src/bench/commands.rs"]
-mod commands;
 mod dates;
 mod days;
 mod exchange;

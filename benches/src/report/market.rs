@@ -3,8 +3,8 @@
 
 use std::path::Path;
 
-use rialto_engine::{Capacity, CommandFrames, Engine, IndexSeed, MEMORY_SEGMENT_BYTES};
-use rialto_event_store::{LogKind, Options, Writer};
+use rialto::engine::{Capacity, CommandFrames, Engine, IndexSeed, MEMORY_SEGMENT_BYTES};
+use rialto::event_store::{LogKind, Options, Writer};
 use rialto_protocol::types::command::{
     Cancel, CommandHeader, DayEnd, Fee, FirmDefine, NewOrder, PortUp,
 };
@@ -12,10 +12,10 @@ use rialto_protocol::types::{
     AccountId, Date, Epoch, FRAME_COMMANDS_MAX, Nanos, PortId, Record, RiskScope, Side,
     TimeInForce, UserRefNum,
 };
+use rialto_site::commands::At;
 use zerocopy::FromZeros as _;
 
-use super::commands::At;
-use crate::ReportError;
+use crate::error::BenchError;
 
 /// 2026-11-23 14:30 UTC.
 const OPENING: Nanos = Nanos(1_795_444_200_000_000_000);
@@ -51,12 +51,12 @@ pub(super) struct Market {
 
 impl Market {
     /// An exchange on its first day, with logs below `logs`.
-    pub(super) fn open(logs: &Path) -> Result<Self, ReportError> {
+    pub(super) fn open(logs: &Path) -> Result<Self, BenchError> {
         let capacity = Capacity { accounts: ACCOUNTS + 1, ..Capacity::default() };
         let limits = capacity.limits(MEMORY_SEGMENT_BYTES);
         let log = |name, kind| {
             let options = Options::new(kind, MEMORY_SEGMENT_BYTES);
-            Ok::<_, ReportError>(Writer::open(&logs.join(name), options)?.0)
+            Ok::<_, BenchError>(Writer::open(&logs.join(name), options)?.0)
         };
         let mut market = Self {
             engine: Engine::new(&limits, IndexSeed::new([0; IndexSeed::BYTES])),
@@ -88,7 +88,7 @@ impl Market {
     }
 
     /// Enters an order, and sometimes cancels an earlier one.
-    pub(super) fn trade(&mut self) -> Result<(), ReportError> {
+    pub(super) fn trade(&mut self) -> Result<(), BenchError> {
         let port = self.below(PORTS);
         let account = self.below(ACCOUNTS) + 1;
         let instrument = self.instrument_of(account);
@@ -122,13 +122,13 @@ impl Market {
     }
 
     /// Ends the day, and closes the logs.
-    pub(super) fn finish(mut self) -> Result<(), ReportError> {
+    pub(super) fn finish(mut self) -> Result<(), BenchError> {
         self.push(&DayEnd { header: internal::<DayEnd>(), ..DayEnd::new_zeroed() })?;
         self.seal()
     }
 
     /// Adds a command to the next frame, and applies the frame if it is full.
-    fn push<C: Record>(&mut self, command: &C) -> Result<u64, ReportError> {
+    fn push<C: Record>(&mut self, command: &C) -> Result<u64, BenchError> {
         let sequence = self.frames.push(command);
         self.pending += 1;
         if self.pending == FRAME_COMMANDS_MAX {
@@ -137,7 +137,7 @@ impl Market {
         Ok(sequence)
     }
 
-    fn seal(&mut self) -> Result<(), ReportError> {
+    fn seal(&mut self) -> Result<(), BenchError> {
         if self.pending == 0 {
             return Ok(());
         }
@@ -146,13 +146,12 @@ impl Market {
         let (header, payload) = self.frames.seal(self.now);
         self.commands.append(&header, &payload)?;
         self.commands.commit(self.commands.chain().end);
-        let applied = self.engine.apply(&header, &payload, &mut self.events);
-        applied.map_err(|error| ReportError::Bench { what: error.to_string() })?;
+        self.engine.apply(&header, &payload, &mut self.events)?;
         self.events.commit(self.events.chain().end);
         Ok(())
     }
 
-    fn define(&mut self) -> Result<(), ReportError> {
+    fn define(&mut self) -> Result<(), BenchError> {
         self.push(&OPERATOR.currency("USD", 6))?;
         self.push(&FirmDefine { open_orders_max: 1 << 19, ..OPERATOR.firm("FIRM") })?;
         for port in 0..PORTS {
@@ -182,13 +181,13 @@ impl Market {
         self.seal()
     }
 
-    fn deposit(&mut self, account: u32, asset: &str, amount: i64) -> Result<(), ReportError> {
+    fn deposit(&mut self, account: u32, asset: &str, amount: i64) -> Result<(), BenchError> {
         self.reference += 1;
         self.push(&OPERATOR.transfer(self.reference, account, asset, amount))?;
         Ok(())
     }
 
-    fn start_day(&mut self) -> Result<(), ReportError> {
+    fn start_day(&mut self) -> Result<(), BenchError> {
         self.push(&OPERATOR.day(Date::of(self.now)))?;
         for port in 0..PORTS {
             let header = CommandHeader::new::<PortUp>(PortId(port + 1), Epoch::NONE, self.now);

@@ -1,6 +1,5 @@
 //! The usual commands of the small markets that benches and tests give to an engine. A caller
 //! changes other fields with the struct update syntax.
-#![allow(dead_code, reason = "several programs include this file, and each uses a part of it")]
 
 use rialto_protocol::types::command::{
     AccountOpen, CommandHeader, CurrencyDefine, DayStart, FirmDefine, InstrumentDefine, NewOrder,
@@ -13,23 +12,23 @@ use rialto_protocol::types::{
 use zerocopy::FromZeros;
 
 /// Makes commands that were received at this time.
-#[derive(Clone, Copy)]
-pub(crate) struct At(pub(crate) Nanos);
+#[derive(Clone, Copy, Debug)]
+pub struct At(pub Nanos);
 
 impl At {
-    pub(crate) fn currency(self, code: &str, cash_decimals: u8) -> CurrencyDefine {
+    pub fn currency(self, code: &str, cash_decimals: u8) -> CurrencyDefine {
         let header = CommandHeader::internal::<CurrencyDefine>(self.0);
         let code = CurrencyCode::new(code).expect("a name");
         CurrencyDefine { header, code, cash_decimals, ..FromZeros::new_zeroed() }
     }
 
-    pub(crate) fn firm(self, code: &str) -> FirmDefine {
+    pub fn firm(self, code: &str) -> FirmDefine {
         let header = CommandHeader::internal::<FirmDefine>(self.0);
         FirmDefine { header, code: FirmCode::new(code).expect("a name"), ..FromZeros::new_zeroed() }
     }
 
     /// A port for order entry, whose orders stay when its session ends.
-    pub(crate) fn port(self, name: &str, firm: &str, default_account: u32) -> PortDefine {
+    pub fn port(self, name: &str, firm: &str, default_account: u32) -> PortDefine {
         PortDefine {
             header: CommandHeader::internal::<PortDefine>(self.0),
             name: PortName::new(name).expect("a name"),
@@ -42,7 +41,7 @@ impl At {
     }
 
     /// An approved account.
-    pub(crate) fn account(self, account: u32, firm: &str) -> AccountOpen {
+    pub fn account(self, account: u32, firm: &str) -> AccountOpen {
         AccountOpen {
             header: CommandHeader::internal::<AccountOpen>(self.0),
             account: AccountId(account),
@@ -53,7 +52,7 @@ impl At {
     }
 
     /// An instrument with four price decimals and lots of one share.
-    pub(crate) fn instrument(self, symbol: &str, currency: &str, tick: u64) -> InstrumentDefine {
+    pub fn instrument(self, symbol: &str, currency: &str, tick: u64) -> InstrumentDefine {
         InstrumentDefine {
             header: CommandHeader::internal::<InstrumentDefine>(self.0),
             symbol: Symbol::new(symbol).expect("a name"),
@@ -66,7 +65,7 @@ impl At {
     }
 
     /// A transfer of cash in USD or KRW, or of the shares of any other asset.
-    pub(crate) fn transfer(self, reference: u64, to: u32, asset: &str, amount: i64) -> Transfer {
+    pub fn transfer(self, reference: u64, to: u32, asset: &str, amount: i64) -> Transfer {
         let kind = if matches!(asset, "USD" | "KRW") { AssetKind::Cash } else { AssetKind::Shares };
         Transfer {
             header: CommandHeader::internal::<Transfer>(self.0),
@@ -80,7 +79,7 @@ impl At {
     }
 
     /// The start of the first session of a date.
-    pub(crate) fn day(self, date: Date) -> DayStart {
+    pub fn day(self, date: Date) -> DayStart {
         DayStart {
             header: CommandHeader::internal::<DayStart>(self.0),
             midnight: date.midnight(),
@@ -91,7 +90,7 @@ impl At {
     }
 
     /// A displayed day order of a session, with its quantity, symbol and price.
-    pub(crate) fn order(
+    pub fn order(
         self,
         (port, epoch): (PortId, Epoch),
         number: u32,

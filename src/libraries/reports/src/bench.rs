@@ -1,8 +1,5 @@
-//! The benchmark: how fast a log is stored in a database, and how fast the database answers
-//! queries.
-
-mod commands;
-mod market;
+//! The reporter's part of `rialto bench report`: it stores the log that the benchmark has written
+//! in a database, and times that and the queries.
 
 use std::fs::{self, File};
 use std::os::unix::fs::FileExt as _;
@@ -12,7 +9,6 @@ use std::time::{Duration, Instant};
 use rialto_runtime::sys::cpu_time::process_cpu_time;
 use serde_json::{Value as Json, json};
 
-use self::market::Market;
 use crate::question::Statement;
 use crate::store::Store;
 use crate::{Filter, Location, Question, ReportError, Reporter, Reports, reconcile};
@@ -20,9 +16,7 @@ use crate::{Filter, Location, Question, ReportError, Reporter, Reports, reconcil
 /// The settings of a benchmark.
 #[derive(Clone, Debug)]
 pub struct Bench<'a> {
-    /// Events in the log.
-    pub events: u64,
-    /// The directory for the logs and the SQLite file. It is created, and removed afterwards.
+    /// The directory that has the logs in `logs`, and gets the SQLite file.
     pub directory: &'a Path,
     /// An empty database on a server, used instead of the SQLite file.
     pub database: Option<&'a Location>,
@@ -34,30 +28,12 @@ impl Bench<'_> {
     /// Runs the benchmark, and passes a line about each phase to `say`.
     ///
     /// # Errors
-    /// [`ReportError`]. The directory is removed then too.
+    /// [`ReportError`].
     pub fn run(&self, say: &mut dyn FnMut(&str)) -> Result<Json, ReportError> {
-        fs::create_dir(self.directory).map_err(ReportError::io("create", self.directory))?;
-        let measured = self.measure(say);
-        // If this fails, the result is still right, and the directory remains.
-        let _ = fs::remove_dir_all(self.directory);
-        measured
-    }
-
-    fn measure(&self, say: &mut dyn FnMut(&str)) -> Result<Json, ReportError> {
         let logs = self.directory.join("logs");
-        say("an engine trades to make the log");
-        let mut market = Market::open(&logs)?;
-        while market.events() < self.events {
-            market.trade()?;
-        }
-        let (orders, log_bytes) = (market.orders, market.log_bytes());
-        market.finish()?;
-
         let file = Location::File(self.directory.join("report.db"));
         let database = self.database.unwrap_or(&file);
         say("the events are stored in the database");
-        // Resets the peak of memory, so that the market does not count.
-        let _ = fs::write("/proc/self/clear_refs", "5");
         let (begun, used) = (Instant::now(), process_cpu_time());
         let mut reporter = Reporter::open(&logs, None, database)?;
         let events = loop {
@@ -82,13 +58,11 @@ impl Bench<'_> {
         };
         Ok(json!({
             "database": if self.database.is_some() { "postgres" } else { "sqlite" },
-            "orders": orders,
             "events": events,
             "executions": executions(database)?,
             "elapsed_ms": millis(elapsed),
             "events_per_s": u128::from(events) * 1_000 / u128::from(millis(elapsed).max(1)),
             "cpu_ms": used.0 / 1_000_000,
-            "log_bytes": log_bytes,
             "database_bytes": (bytes > 0).then_some(bytes),
             "bytes": sizes(database)?,
             "memory_peak_kib": memory,
@@ -178,7 +152,7 @@ fn fastest(mut act: impl FnMut() -> Result<(), ReportError>) -> Result<Json, Rep
     Ok(Json::from(millis(fastest)))
 }
 
-/// The peak of this process's memory since it was reset.
+/// The peak of this process's memory.
 fn memory_peak_kib() -> Option<u64> {
     let status = fs::read_to_string("/proc/self/status").ok()?;
     let peak = status.lines().find_map(|line| line.strip_prefix("VmHWM:"))?;
