@@ -55,7 +55,7 @@ pub use health::fitness::{Fitness, SettingHashes, Troubles, host_bit};
 pub use health::samples::Sample;
 pub use health::{NotHandedOver, Overview};
 pub use images::log_blocks::LogBlock;
-pub use images::{IMAGE_DESCRIPTION_BYTES_MAX, IMAGE_PART_BYTES_MAX, Images, Offer};
+pub use images::{IMAGE_DESCRIPTION_BYTES_MAX, IMAGE_PART_BYTES_MAX, Images, NoImages, Offer};
 pub use membership::history::Mismatch;
 pub use membership::id::NodeId;
 pub use membership::members::{Change, Members, Place};

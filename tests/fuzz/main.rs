@@ -3,10 +3,8 @@
 //! `guided.sh` gives the same functions to a coverage-guided fuzzer.
 
 #![allow(clippy::unwrap_used, reason = "this is a test, its helpers too")]
-#![allow(clippy::print_stdout, clippy::print_stderr, reason = "the seed and bytes of a failure")]
 
 mod columns;
-mod corpus;
 mod feed;
 mod fragments;
 mod frames;
@@ -22,7 +20,13 @@ mod snapshot;
 mod soup;
 mod ufo;
 
-use corpus::replay;
+use std::path::Path;
+
+/// Gives `target` the files of `tests/corpus/NAME`, and `rounds` mutations of them.
+fn replay(name: &str, target: fn(&[u8]), rounds: usize) {
+    let corpus = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/corpus").join(name);
+    rialto_site::corpus::replay(&corpus, target, rounds);
+}
 
 #[test]
 fn frames_into_the_stack() {

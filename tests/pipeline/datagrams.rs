@@ -14,10 +14,10 @@ use rialto::sys::alloc_count::counted;
 use rialto::types::{Nanos, Side};
 use rialto::wire::soup::{self, Packet};
 use rialto::wire::ufo::{Downstream, LoginRequest, RetransmissionRequest, Upstream};
+use rialto_site::pipeline::Pipeline;
+use rialto_site::pipeline::orders::{cancel, enter};
 
-use crate::agents::Pipeline;
 use crate::network::{THEIR_MAC, THEIRS, send_datagram, send_frame, stack, tcp_and_udp};
-use crate::orders::{cancel, enter};
 use crate::uncounted::Uncounted;
 
 /// The brokers' host, whose Ethernet address is configured.

@@ -13,10 +13,10 @@ use rialto::net::{
 use rialto::sys::cpu_time::thread_cpu_time;
 use rialto::types::{Nanos, PortName, Side};
 use rialto::wire::soup::{self, Packet};
+use rialto_site::pipeline::orders::{enter, packet};
+use rialto_site::pipeline::{Pipeline, port_name, ports};
 
-use crate::agents::{Pipeline, port_name, ports};
 use crate::network::{OURS, host, stack, tcp};
-use crate::orders::{enter, packet};
 use crate::uncounted::Uncounted;
 
 /// Orders in a TCP window, and those that the two duty cycles of a cycle read.

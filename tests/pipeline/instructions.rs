@@ -13,10 +13,10 @@ use std::{env, fs, hint};
 use rialto::net::{ClientConnection, ClientHost, MemoryDevice, Stack};
 use rialto::types::{Side, TimeInForce};
 use rialto::wire::soup::{self, Packet};
+use rialto_site::pipeline::Pipeline;
+use rialto_site::pipeline::orders::{order, packet};
 
-use crate::agents::Pipeline;
 use crate::network::{host, stack, tcp};
-use crate::orders::{order, packet};
 use crate::uncounted::Uncounted;
 
 /// The bounds are about 5 % above the counts. Lower one when a change has lowered its count.

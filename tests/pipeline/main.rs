@@ -4,14 +4,12 @@
 
 #[cfg(all(feature = "aeron", feature = "dpdk"))]
 mod aeron_port;
-mod agents;
 mod datagrams;
 mod fairness;
 mod hostile;
 mod instructions;
 mod namespace;
 mod network;
-mod orders;
 mod turns;
 mod uncounted;
 

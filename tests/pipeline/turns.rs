@@ -9,9 +9,8 @@ use rialto::agent::Agent;
 use rialto::net::{Arrival, ConnectionId, NetEvent, TimestampSource, Transport};
 use rialto::types::{Nanos, Side, TimeInForce};
 use rialto::wire::soup::{self, Packet};
-
-use crate::agents::{Pipeline, port_name, ports};
-use crate::orders;
+use rialto_site::pipeline::orders;
+use rialto_site::pipeline::{Pipeline, port_name, ports};
 
 /// Sessions that have a turn to replay in a duty cycle.
 const TURNS: usize = 64;

@@ -3,8 +3,8 @@
 use std::path::Path;
 
 use rialto::consensus::{
-    CommandLog, Images, Members, Moment, Node, NodeId, NodeParts, Offer, PayloadMode,
-    STAGING_BYTES_MAX, Settings, StoreFailure, Timing,
+    CommandLog, Members, Moment, NoImages, Node, NodeId, NodeParts, PayloadMode, STAGING_BYTES_MAX,
+    Settings, Timing,
 };
 use rialto::event_store::{Durability, LogKind, Options};
 use rialto::types::{ClusterKey, Nanos};
@@ -68,32 +68,4 @@ pub(super) const fn timing() -> Timing {
 pub(super) fn moment(since: std::time::Instant) -> Moment {
     let now = Nanos(nanos_since(since) + 1);
     Moment { monotonic: now, wall: now }
-}
-
-/// No node lags so far that it needs an image.
-#[derive(Debug)]
-struct NoImages;
-
-impl Images for NoImages {
-    fn offer(&mut self, _: Nanos, _: u64, _: &mut Vec<u8>) -> Option<Offer> {
-        None
-    }
-
-    fn read(&mut self, _: Nanos, _: u64, _: u64, _: &mut Vec<u8>) -> bool {
-        false
-    }
-
-    fn rest(&mut self, _: Nanos) {}
-
-    fn begin(&mut self, _: &Offer, _: &[u8]) -> Result<bool, StoreFailure> {
-        Ok(false)
-    }
-
-    fn take(&mut self, _: u64, _: &[u8]) -> Result<(), StoreFailure> {
-        Ok(())
-    }
-
-    fn finish(&mut self) -> Result<bool, StoreFailure> {
-        Ok(false)
-    }
 }

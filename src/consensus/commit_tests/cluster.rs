@@ -7,8 +7,8 @@ use rialto_protocol::types::{ClusterKey, Line, Nanos};
 use tempfile::TempDir;
 
 use crate::{
-    Codec, CommandLog, Control, ControlState, Images, Members, Moment, Node, NodeId, NodeParts,
-    Offer, PayloadMode, Proposed, STAGING_BYTES_MAX, Settings, StoreFailure, Timing, Transport,
+    Codec, CommandLog, Control, ControlState, Members, Moment, NoImages, Node, NodeId, NodeParts,
+    PayloadMode, Proposed, STAGING_BYTES_MAX, Settings, StoreFailure, Timing, Transport,
 };
 
 pub(super) const HOSTS: [u32; 3] = [1, 2, 3];
@@ -262,32 +262,5 @@ impl Control for Kept {
 
     fn refound(&mut self, state: &ControlState, _: NodeId) -> Result<(), StoreFailure> {
         self.save(state)
-    }
-}
-
-#[derive(Debug)]
-struct NoImages;
-
-impl Images for NoImages {
-    fn offer(&mut self, _: Nanos, _: u64, _: &mut Vec<u8>) -> Option<Offer> {
-        None
-    }
-
-    fn read(&mut self, _: Nanos, _: u64, _: u64, _: &mut Vec<u8>) -> bool {
-        false
-    }
-
-    fn rest(&mut self, _: Nanos) {}
-
-    fn begin(&mut self, _: &Offer, _: &[u8]) -> Result<bool, StoreFailure> {
-        Ok(false)
-    }
-
-    fn take(&mut self, _: u64, _: &[u8]) -> Result<(), StoreFailure> {
-        Ok(())
-    }
-
-    fn finish(&mut self) -> Result<bool, StoreFailure> {
-        Ok(false)
     }
 }

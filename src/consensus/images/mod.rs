@@ -4,12 +4,14 @@
 
 pub(crate) mod catch_up;
 pub(crate) mod log_blocks;
+mod none;
 pub(crate) mod transfer;
 
 use std::fmt::Debug;
 
 use rialto_protocol::types::Nanos;
 
+pub use self::none::NoImages;
 use crate::{LogBlock, StoreFailure};
 
 /// Maximum size of one part of an image.

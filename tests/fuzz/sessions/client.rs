@@ -7,8 +7,8 @@ use rialto::net::ConnectionId;
 use rialto::wire::ouch::Outbound;
 use rialto::wire::soup::{self, Packet};
 use rialto::wire::ufo::{self, Downstream, Upstream};
+use rialto_site::pipeline::orders::packet;
 
-use super::orders::packet;
 use super::wire::{Datagram, Wire};
 
 /// The messages of a port that any of its sessions has received, by their sequence numbers.

@@ -17,13 +17,7 @@
 //! | `t` | lets the exchange run `n` cycles, modulo 64 |
 //! | `w` | waits `n` times 40 ms |
 
-#[allow(dead_code, reason = "the tests of the pipeline use more of it")]
-#[path = "../../pipeline/agents.rs"]
-mod agents;
 mod client;
-#[allow(dead_code, reason = "the tests of the pipeline use more of it")]
-#[path = "../../pipeline/orders.rs"]
-mod orders;
 mod wire;
 
 use std::net::{Ipv4Addr, SocketAddrV4};
@@ -33,8 +27,8 @@ use rialto::event_store::SEGMENT_BYTES_MIN;
 use rialto::types::{Nanos, Side, TimeInForce};
 use rialto::wire::ouch::Outbound;
 use rialto::wire::soup::CLIENT_HEARTBEAT;
+use rialto_site::pipeline::{Pipeline, orders, ports};
 
-use self::agents::Pipeline;
 use self::client::{Client, Stream};
 use self::wire::WireEnd;
 
@@ -90,7 +84,7 @@ impl World {
     fn new() -> Self {
         let far = WireEnd::default();
         Self {
-            pipeline: Pipeline::open(far.clone(), SEGMENT_BYTES_MIN, &agents::ports(1)),
+            pipeline: Pipeline::open(far.clone(), SEGMENT_BYTES_MIN, &ports(1)),
             far,
             clients: Default::default(),
             streams: Default::default(),

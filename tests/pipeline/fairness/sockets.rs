@@ -9,11 +9,11 @@ use rialto::net::KernelTransport;
 use rialto::types::{Nanos, Side};
 use rialto::wire::soup::CLIENT_HEARTBEAT;
 use rialto_site::eventually;
+use rialto_site::pipeline::orders::{enter, packet};
 
 use super::DEPARTURE;
 use super::world::World;
 use crate::network::{connect, kernel, loopback};
-use crate::orders::{enter, packet};
 
 struct Beside {
     world: World,

@@ -13,11 +13,11 @@ use rialto::net::ipv4::Ipv4Network;
 use rialto::net::{ClientConnection, ClientHost, MemoryDevice, Stack};
 use rialto::types::{Nanos, Side, TimeInForce};
 use rialto_site::Random;
+use rialto_site::pipeline::orders::{order, packet};
+use rialto_site::pipeline::{Pipeline, port_name, ports};
 
 use super::tap::{Tap, UDP, number, packets, payload};
-use crate::agents::{Pipeline, port_name, ports};
 use crate::network::{OURS, THEIR_MAC, send_datagram, send_frame, stack, tcp_and_udp};
-use crate::orders::{order, packet};
 use crate::uncounted::Uncounted;
 
 /// The last byte of the first broker's address.

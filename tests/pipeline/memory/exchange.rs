@@ -11,9 +11,8 @@ use rialto::sys::alloc_count::{counted, counted_bytes};
 use rialto::types::Nanos;
 use rialto::wire::soup::{self, Packet};
 use rialto_site::SOON;
-
-use crate::agents::Pipeline;
-use crate::orders::packet;
+use rialto_site::pipeline::Pipeline;
+use rialto_site::pipeline::orders::packet;
 
 /// Small, so that the logs use several segments.
 pub(super) const SEGMENT_BYTES: u64 = 1 << 20;

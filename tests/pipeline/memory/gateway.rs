@@ -13,11 +13,11 @@ use rialto::net::{KernelTransport, MemoryDevice, Stack, StackOptions, Transport 
 use rialto::sys::alloc_count::counted;
 use rialto::types::{Nanos, Quantity, Side, Symbol, TimeInForce};
 use rialto::wire::ouch42::{self, Token};
+use rialto_site::pipeline::orders::order;
 use zerocopy::IntoBytes as _;
 
 use super::exchange::{Client, Exchange};
 use crate::network::{OURS, connect, kernel, loopback, send_datagram, tcp_and_udp};
-use crate::orders::order;
 use crate::uncounted::Uncounted;
 
 const OLDER_AND_COPIES: &str = r#"

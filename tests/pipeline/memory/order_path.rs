@@ -11,50 +11,34 @@ use rialto::sys::alloc_count::{counted, counted_bytes, counted_held, uncounted};
 use rialto::types::command::{CommandHeader, NewOrder, PortUp, SetPhase};
 use rialto::types::{Epoch, Line, Nanos, Phase, PortId, Price, Record, Side, TimeInForce};
 use rialto_site::commands::At;
+use rialto_site::pipeline::orders::{cancel, order};
+use rialto_site::pipeline::{Core, fees_and_limits};
 use zerocopy::FromZeros as _;
 
 use super::exchange::{Exchange, SEGMENT_BYTES, Wire};
-use crate::agents::Core;
 use crate::network::{
     THEIRS, connect, host, kernel, loopback, send_datagram, stack, tcp, tcp_and_udp,
 };
-use crate::orders::{cancel, order};
 
 /// Steps before and during the count. Each step has a trade, and an order that is canceled.
 const WARM_UP: u32 = 2_000;
 const COUNTED: u32 = 5_000;
 
 /// Limits and fees for every check, so high that nothing is refused.
-const RULES: &str = r#"
-[[fee]]
-account = 1001
-maker_bp = "-0.20"
-taker_bp = "0.30"
-
-[[limit]]
-currency = "USD"
-order_quantity_max = 999999
-order_notional_max = "1000000000.00"
-collar_bp = 9000
-shares_per_day_max = 1000000000000
-open_orders_max = 1000000
-gross_exposure_max = "900000000000000.00"
-net_exposure_max = "900000000000000.00"
-message_rate_max = 4000000000
-symbol_message_rate_max = 4000000000
-duplicate_window_ms = 1
-"#;
+fn rules() -> String {
+    fees_and_limits(1001) + "duplicate_window_ms = 1\n"
+}
 
 #[test]
 fn nothing_is_allocated_over_kernel_sockets() {
     let (transport, address) = kernel(&loopback());
-    story(Exchange::open(transport, RULES), [connect(address), connect(address)]);
+    story(Exchange::open(transport, &rules()), [connect(address), connect(address)]);
 }
 
 #[test]
 fn nothing_is_allocated_over_our_own_tcp() {
     let (stack, far) = stack(tcp(), 1_024);
-    let exchange = Exchange::open(stack, RULES);
+    let exchange = Exchange::open(stack, &rules());
     let host = Rc::new(RefCell::new(host(far, exchange.pipeline.core.now)));
     let wires = [40_001, 40_002].map(|port| {
         let connection = host.borrow_mut().connect(port);
@@ -130,7 +114,7 @@ fn nothing_is_allocated_for_datagrams_received_or_lost() {
 
 #[test]
 fn nothing_is_allocated_in_an_auction() {
-    let mut core = Core::open(SEGMENT_BYTES, RULES);
+    let mut core = Core::open(SEGMENT_BYTES, &rules());
     let port = PortId(1);
     let header = CommandHeader::new::<PortUp>(port, Epoch::NONE, Nanos::ZERO);
     core.commands.push(PortUp { header, ..PortUp::new_zeroed() }.lines()).unwrap();

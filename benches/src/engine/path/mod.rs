@@ -10,7 +10,6 @@
 mod cable;
 mod node;
 mod requests;
-mod stages;
 
 use std::thread;
 use std::time::{Duration, Instant};
@@ -32,9 +31,6 @@ use crate::harness::distribution::Distribution;
 use crate::harness::figures::{Figure, float, rounded};
 use crate::harness::nanos;
 use crate::harness::scratch;
-
-/// The error of [`stages`].
-type Failure = BenchError;
 
 /// Timed requests in a round, and orders in each book before them.
 const REQUESTS: usize = 200_000;

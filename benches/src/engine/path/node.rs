@@ -12,10 +12,10 @@ use rialto::gateway::{GatewayConfig, Traces};
 use rialto::ring::{Consumer, ring};
 use rialto::types::Nanos;
 use rialto_local::market_file::MarketFile;
+use rialto_site::pipeline::{Core, fees_and_limits, login, port_name};
 use rialto_workloads::{OPENING, Workload, symbol};
 
 use super::cable::Cable;
-use super::stages::{Core, login};
 use crate::error::BenchError;
 
 /// Sessions of brokers.
@@ -31,25 +31,6 @@ const SEGMENT_BYTES: u64 = 16 << 20;
 const TRACE_LINES: usize = 1_024;
 /// Also the account that receives the fees.
 const FIRST_ACCOUNT: usize = 1_000;
-
-/// Limits of every kind and fees. None of them refuses an order.
-const RULES: &str = r#"
-[[fee]]
-account = 1000
-maker_bp = "-0.20"
-taker_bp = "0.30"
-[[limit]]
-currency = "USD"
-order_quantity_max = 999999
-order_notional_max = "1000000000.00"
-collar_bp = 9000
-shares_per_day_max = 1000000000000
-open_orders_max = 1000000
-gross_exposure_max = "900000000000000.00"
-net_exposure_max = "900000000000000.00"
-message_rate_max = 4000000000
-symbol_message_rate_max = 4000000000
-"#;
 
 /// The agents with their logs.
 pub(super) struct Node {
@@ -84,7 +65,10 @@ impl Node {
         let file = |source| BenchError::File { path: directory.to_owned(), source };
         let counters =
             CounterFile::create(&directory.join(COUNTERS_FILE), 1, OPENING).map_err(file)?;
-        let mut core = Core::within(directory, counters, &market, &capacity, SEGMENT_BYTES, 7, 1)?;
+        let mut core =
+            Core::within(directory, counters, &market, &capacity, SEGMENT_BYTES, 7, 1).map_err(
+                |why| BenchError::Program { program: "the node".to_owned(), said: why.to_string() },
+            )?;
         let (times_in, times) = ring(TRACE_LINES, 1);
         let config = GatewayConfig {
             messages_per_second_max: Some(1_000_000),
@@ -124,10 +108,6 @@ impl Node {
     }
 }
 
-fn port_name(session: usize) -> String {
-    format!("P{session:05}")
-}
-
 /// A market of firms with enough cash and shares for every order. Their ports take turns.
 fn market_text(instruments: u16, orders_each: u32) -> String {
     let symbols: Vec<_> = (1..=instruments).map(|number| symbol(number).text()).collect();
@@ -146,5 +126,5 @@ fn market_text(instruments: u16, orders_each: u32) -> String {
         let firm = session % FIRMS;
         market.port(&port_name(session), &code(firm), FIRST_ACCOUNT + firm);
     }
-    market.0 + RULES
+    market.0 + "\n" + &fees_and_limits(FIRST_ACCOUNT)
 }

@@ -99,10 +99,6 @@ fn add(batch: &mut Batch, cells: &[Json]) -> Option<()> {
 // The target is not in `tests/fuzz`, because all tests of that package would then be compiled again
 // after a change of the reporter.
 #[cfg(test)]
-#[path = "../../../../../tests/fuzz/corpus.rs"]
-mod corpus;
-
-#[cfg(test)]
 mod tests {
     use super::*;
 
@@ -113,7 +109,8 @@ mod tests {
             let last = batch.days.keys().max().unwrap().cast_signed();
             assert_eq!(batch.coverage.unwrap().closed_day, last);
         };
-        corpus::replay("closing", target, 10_000);
+        let corpus = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/corpus/closing");
+        rialto_site::corpus::replay(corpus.as_ref(), target, 10_000);
         let whole = parse(&include_bytes!("../../tests/corpus/closing/two_days")[..]).unwrap();
         assert_eq!((whole.coverage.unwrap().first_day, whole.lots.len()), (3, 2));
     }

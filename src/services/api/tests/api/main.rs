@@ -15,9 +15,6 @@ mod onboarding;
 mod once;
 mod outcomes;
 mod page;
-#[path = "../../../reporter/tests/reporter/server.rs"]
-#[allow(dead_code, reason = "the reporter's tests use all of it")]
-mod postgresql;
 mod renames;
 mod rights;
 mod shares;
@@ -29,5 +26,3 @@ mod terms;
 mod trading;
 mod venue;
 mod venue_keys;
-
-use rialto_site::eventually as until;

@@ -101,8 +101,8 @@ fn admit(venue: &Venue, host: u32) -> String {
 }
 
 fn a_customers_story(width: &str) {
-    let server = crate::postgresql::Server::start();
-    server.database("people");
+    let server = rialto_site::postgresql::Server::start();
+    server.create_database("people");
     let url = format!("postgres://reporter@{}/people", server.host_for_companions());
     let settings = "cluster.election_ms = 3000\nfeed.price_decimals = 0";
     let plan = VenuePlan::new(3).only(&[Program::Api, Program::Desk, Program::Reporter]);

@@ -6,11 +6,11 @@ use std::path::Path;
 use rialto::event_store::{FrameStream, Frames as _, Reader};
 use rialto::types::{Line, Position};
 use rialto_day_archive::{LogPart, Manifest, verify};
-use rialto_site::history::{day_end, eventful_day};
+use rialto_site::history::{day_end, ended_day, eventful_day, open_day};
 use zerocopy::IntoBytes as _;
 
+use crate::Archives as _;
 use crate::SMALL;
-use crate::scratch::{ended_day, open_day};
 
 /// The frames of a part of a log, one after the other.
 fn frames(log: &Path, part: &LogPart) -> Vec<u8> {

@@ -5,9 +5,11 @@ use std::os::unix::fs::FileExt as _;
 use std::path::{Path, PathBuf};
 
 use rialto_day_archive::{ArchiveError, Cut, verify};
+use rialto_site::Scratch;
+use rialto_site::history::ended_day;
 
-use crate::scratch::ended_day;
-use crate::{Scratch, names_in};
+use crate::Archives as _;
+use crate::names_in;
 
 /// Small enough for two files of orders with two row groups each.
 const CUT: Cut = Cut { group_rows: 16, file_groups: 2 };

@@ -6,10 +6,13 @@ use rialto::types::Position;
 use rialto_day_archive::eod::{PART_EVENTS, archive_next};
 use rialto_day_archive::rows::{CashMovementRow, ExecutionRow, OrderRow, TradeRow};
 use rialto_day_archive::{ArchiveError, Cut, Manifest, verify};
-use rialto_site::history::{ALFA, Exchange, day_end, eventful_day};
+use rialto_site::Scratch;
+use rialto_site::history::{
+    ALFA, Exchange, day_end, ended_day, eventful_day, new_exchange, open_day,
+};
 
-use crate::scratch::{ended_day, new_exchange, open_day};
-use crate::{SMALL, Scratch, rows_of};
+use crate::Archives as _;
+use crate::{SMALL, rows_of};
 
 #[test]
 fn a_day_that_is_open_is_refused_and_nothing_is_written() {
@@ -61,7 +64,7 @@ fn neither_lost_and_found_nor_a_damaged_old_day_stops_archiving_or_retention() {
 
 #[test]
 fn a_log_without_a_day_has_nothing_to_archive() {
-    let scratch = Scratch::new();
+    let scratch = Scratch::in_memory();
     let _exchange = Exchange::new(&scratch.logs());
     assert!(matches!(scratch.eod(SMALL), Err(ArchiveError::NoDay { .. })));
     assert!(scratch.names().is_empty());
@@ -160,7 +163,7 @@ fn days_of_another_log_are_refused() {
     scratch.eod(SMALL).unwrap();
     // Another log with the same market and the same session id, once longer and once shorter.
     for more in [200, 0] {
-        let other = Scratch::new();
+        let other = Scratch::in_memory();
         let mut exchange = Exchange::new(&other.logs());
         if more > 0 {
             eventful_day(&mut exchange, more);
@@ -179,7 +182,7 @@ fn days_of_another_log_are_refused() {
 
 #[test]
 fn a_command_log_of_another_node_is_refused() {
-    let (scratch, other) = (Scratch::new(), Scratch::new());
+    let (scratch, other) = (Scratch::in_memory(), Scratch::in_memory());
     let mut exchange = Exchange::new(&scratch.logs());
     eventful_day(&mut exchange, 0);
     exchange.end_day();

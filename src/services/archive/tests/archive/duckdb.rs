@@ -5,9 +5,11 @@ use std::process::Command;
 
 use rialto_day_archive::Cut;
 use rialto_day_archive::rows::TradeRow;
+use rialto_site::exit_of;
+use rialto_site::history::ended_day;
 
-use crate::scratch::ended_day;
-use crate::{rows_of, said};
+use crate::Archives as _;
+use crate::rows_of;
 
 /// The interpreter that `hwconfig/setup.sh test` installs.
 const PYTHON: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../../.python/bin/python3");
@@ -23,7 +25,7 @@ fn duckdb_finds_the_same_trades() {
                    query = f\"SELECT COUNT(*), SUM(quantity), SUM(notional), MIN(symbol), \
                    CAST(MIN(time) AS DATE) FROM '{sys.argv[1]}/trades-*.parquet'\"\n\
                    print(*duckdb.sql(query).fetchall()[0])";
-    let (_, text) = said(Command::new(PYTHON).args(["-c", program]).arg(&archive));
+    let (_, text) = exit_of(Command::new(PYTHON).args(["-c", program]).arg(&archive));
 
     let trades = rows_of::<TradeRow>(&archive);
     let quantity: i64 = trades.iter().map(|trade| trade.quantity).sum();

@@ -10,14 +10,14 @@ use rialto_day_archive::rows::{
     BalanceRow, CashMovementRow, OrderConditionsRow, PayoutRow, PositionMovementRow, TradeRow,
 };
 use rialto_day_archive::{Cut, verify};
-use rialto_site::history::{Facts, Fill, Order, live, same_rows};
+use rialto_site::history::{Facts, Fill, Order, live, new_exchange, same_rows};
 use rialto_site::{Random, succeeds};
 use serde_json::json;
 
+use crate::Archives as _;
 use crate::process::program;
 use crate::rows::{cells, closing, compare};
 use crate::rows_of;
-use crate::scratch::new_exchange;
 
 #[test]
 fn every_table_and_the_feed_agree_with_the_history() {

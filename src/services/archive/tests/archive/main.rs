@@ -12,7 +12,6 @@ mod lived_in;
 mod process;
 mod released;
 mod rows;
-mod scratch;
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -20,20 +19,26 @@ use std::path::{Path, PathBuf};
 use rialto_day_archive::eod::{Outcome, archive};
 use rialto_day_archive::table::Row;
 use rialto_day_archive::{ArchiveError, Cut, Manifest, read_rows};
-use rialto_site::eventually as until;
-
-use self::scratch::{Scratch, said};
+use rialto_site::{Scratch, eventually as until};
 
 /// Small enough for several row groups and files of a short day.
 const SMALL: Cut = Cut { group_rows: 7, file_groups: 3 };
 
-impl Scratch {
+/// The archive in the directory of a test.
+trait Archives {
     /// Directory of the archive of a session.
+    fn archive_of(&self, session: &str) -> PathBuf;
+    /// Archives the ended days, and returns the result and the session of each.
+    fn eod(&self, cut: Cut) -> Result<Vec<String>, ArchiveError>;
+    /// Names of the entries in the directory of the archives.
+    fn names(&self) -> Vec<String>;
+}
+
+impl Archives for Scratch {
     fn archive_of(&self, session: &str) -> PathBuf {
         self.archives().join(session)
     }
 
-    /// Archives the ended days, and returns the result and the session of each.
     fn eod(&self, cut: Cut) -> Result<Vec<String>, ArchiveError> {
         let mut said = Vec::new();
         archive(&self.logs(), &self.archives(), cut, |outcome| {
@@ -45,7 +50,6 @@ impl Scratch {
         Ok(said)
     }
 
-    /// Names of the entries in the directory of the archives.
     fn names(&self) -> Vec<String> {
         names_in(&self.archives())
     }

@@ -5,9 +5,11 @@ use std::thread;
 use std::time::Duration;
 
 use rialto_day_archive::verify;
+use rialto_site::history::{ended_day, open_day};
+use rialto_site::{Scratch, exit_of, must_end};
 
-use crate::scratch::{ended_day, must_end, open_day};
-use crate::{Scratch, said, until};
+use crate::Archives as _;
+use crate::until;
 
 pub(crate) fn program() -> Command {
     Command::new(env!("CARGO_BIN_EXE_rialto-archive"))
@@ -22,20 +24,24 @@ fn eod(scratch: &Scratch) -> Command {
 #[test]
 fn the_program_reports_archived_days_and_later_nothing_new() {
     let (scratch, mut exchange) = open_day(0);
-    must_end(&said(&mut eod(&scratch)), 1, "rialto: the day of session 2611230001 is still open");
+    must_end(
+        &exit_of(&mut eod(&scratch)),
+        1,
+        "rialto: the day of session 2611230001 is still open",
+    );
     exchange.end_day();
-    let (status, text) = said(&mut eod(&scratch));
+    let (status, text) = exit_of(&mut eod(&scratch));
     assert_eq!(status, Some(0), "{text}");
     assert!(text.starts_with("archived and verified: ") && text.contains("6 executions, 3 trades"));
-    let (status, text) = said(&mut eod(&scratch));
+    let (status, text) = exit_of(&mut eod(&scratch));
     assert_eq!(status, Some(0), "{text}");
     assert!(text.starts_with("nothing new; verified again: "), "{text}");
     for directory in [scratch.archives(), scratch.archive_of("2611230001")] {
-        let (status, text) = said(program().arg("verify").arg(directory));
+        let (status, text) = exit_of(program().arg("verify").arg(directory));
         assert_eq!(status, Some(0), "{text}");
         assert!(text.starts_with("verified: "), "{text}");
     }
-    must_end(&said(program().arg("verify").arg(scratch.logs())), 1, "no archive here");
+    must_end(&exit_of(program().arg("verify").arg(scratch.logs())), 1, "no archive here");
 }
 
 #[test]
@@ -50,7 +56,7 @@ fn a_full_disk_leaves_no_archive() {
         command.args(["--mount", "--map-root-user", "sh", "-c", script, "sh", room]);
         command.arg(scratch.archives()).arg(eod(&scratch).get_program());
         command.args(eod(&scratch).get_args());
-        said(&mut command).1
+        exit_of(&mut command).1
     };
     for room in ["4k", "32k", "100k"] {
         let text = run(room);
@@ -90,7 +96,7 @@ fn kill_9_at_any_moment_leaves_a_complete_archive_or_none() {
         }
         cut_short > 0
     });
-    let (status, text) = said(&mut eod(&scratch));
+    let (status, text) = exit_of(&mut eod(&scratch));
     assert_eq!(status, Some(0), "{text}");
     assert_eq!(scratch.names(), ["2611230001"]);
     verify(&whole).unwrap();

@@ -12,13 +12,15 @@ use rialto_day_archive::rows::{
     TradeRow,
 };
 use rialto_day_archive::table::{Row, Text, Values};
+use rialto_site::Scratch;
 use rialto_site::history::{
-    ALFA, Exchange, REFUSED_REQUEST, SLOW, day_of_busts, day_of_order_types,
+    ALFA, Exchange, REFUSED_REQUEST, SLOW, day_of_busts, day_of_order_types, ended_day,
+    new_exchange,
 };
 use serde_json::Value as Json;
 
-use crate::scratch::{ended_day, new_exchange};
-use crate::{SMALL, Scratch, rows_of};
+use crate::Archives as _;
+use crate::{SMALL, rows_of};
 
 /// A row as an object with its columns.
 pub(crate) fn cells<R: Row>(row: R) -> Json {

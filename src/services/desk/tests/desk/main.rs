@@ -10,12 +10,7 @@ mod migration;
 mod notes;
 mod onboarding;
 mod people;
-#[path = "../../../reporter/tests/reporter/server.rs"]
-#[allow(dead_code, reason = "the reporter's tests use all of it")]
-mod postgresql;
 mod rebuilt;
 mod restored;
 mod rights;
 mod site;
-
-use rialto_site::eventually as until;

@@ -6,11 +6,11 @@ use rialto_control_plane::registry::{Registry, Table, api_keys};
 use rialto_event_store::Reader;
 use rialto_protocol::types::Line;
 use rialto_reports::{OpenKey, People};
+use rialto_site::postgresql::Server;
 use rialto_site::{eventually, must_say};
 use serde_json::Value;
 
 use crate::people::apply;
-use crate::postgresql::Server;
 use crate::site::{ADMINS, Site, plan};
 
 /// A host's logs as they are, and all values in them as the cluster key decrypts them.
@@ -93,7 +93,7 @@ fn the_log_has_no_usable_secret_and_nothing_about_an_applicant() {
 #[test]
 fn postgresql_away_stops_only_onboarding_and_a_new_leader_opens_the_applications() {
     let mut server = Server::start();
-    server.database("people");
+    server.create_database("people");
     let sockets = server.host_for_companions();
     let url = format!("postgres://reporter@{sockets}%2Fgone,{sockets}/people");
     server.crash();

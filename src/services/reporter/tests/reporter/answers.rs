@@ -4,17 +4,18 @@ use std::collections::BTreeMap;
 
 use rialto::types::{Date, Side};
 use rialto_reports::{Filter, Keeper, Location, Question, Reports, reconcile};
-use rialto_site::history::{ALFA, BETA, Exchange, day_of_busts};
+use rialto_site::Scratch;
+use rialto_site::history::{ALFA, BETA, Exchange, day_of_busts, ended_day, new_exchange, open_day};
+use rialto_site::postgresql::Server;
 use serde_json::Value as Json;
 
-use crate::scratch::{ended_day, new_exchange, open_day};
-use crate::server::Server;
-use crate::{Scratch, ask, catch_up, rows};
+use crate::databases::{InFile as _, OnServer as _};
+use crate::{ask, catch_up, rows};
 
 /// Fills a file and a server from the same logs, and passes each to `see`.
 pub(crate) fn in_both(scratch: &Scratch, mut see: impl FnMut(&Location)) {
     let server = Server::start();
-    for database in [scratch.file(), server.database("answers")] {
+    for database in [scratch.sqlite(), server.database("answers")] {
         catch_up(scratch, &database);
         see(&database);
     }
@@ -211,7 +212,7 @@ fn a_busy_day_sells_each_stored_lot_once_and_in_order() {
 #[test]
 fn a_planted_cent_and_a_planted_share_are_found() {
     let (scratch, _exchange) = ended_day(100);
-    let database = scratch.file();
+    let database = scratch.sqlite();
     catch_up(&scratch, &database);
     let Location::File(path) = &database else { panic!("a file") };
     let differences = |plant: &str, mend: &str| {
@@ -248,9 +249,9 @@ fn a_planted_cent_and_a_planted_share_are_found() {
 
 #[test]
 fn a_filter_that_says_nothing_to_a_question_is_refused() {
-    let scratch = Scratch::new();
+    let scratch = Scratch::in_memory();
     drop(Exchange::new(&scratch.logs()));
-    let database = scratch.file();
+    let database = scratch.sqlite();
     catch_up(&scratch, &database);
     let mut reports = Reports::open(&database).unwrap();
     let filter = Filter { symbol: Some("ACME".to_owned()), ..Filter::default() };

@@ -9,12 +9,13 @@ use rialto_day_archive::eod::archive;
 use rialto_day_archive::{Cut, Manifest};
 use rialto_reports::{Location, Record, Reporter, reconcile};
 use rialto_site::history::{Exchange, day_end, eventful_day};
+use rialto_site::{Scratch, exit_of, must_end};
 use rusqlite::Connection;
 
 use crate::answers::told;
+use crate::databases::InFile as _;
 use crate::process::{address, kill_repeatedly, run};
-use crate::scratch::must_end;
-use crate::{Scratch, catch_up, rows, said};
+use crate::{catch_up, rows};
 
 /// Some thousand records in a file, so that a day has several.
 const CUT: Cut = Cut { group_rows: 1_000, file_groups: 5 };
@@ -78,7 +79,7 @@ fn catch_up_with(archive: Option<&Path>, scratch: &Scratch, database: &Location)
 
 #[test]
 fn what_the_node_has_removed_comes_from_the_archive() {
-    let scratch = Scratch::new();
+    let scratch = Scratch::in_memory();
     let [whole, behind, new, killed] = ["whole", "behind", "new", "killed"]
         .map(|name| Location::File(scratch.join(&format!("{name}.db"))));
     let exchange = traded(&scratch, |day| {
@@ -93,7 +94,7 @@ fn what_the_node_has_removed_comes_from_the_archive() {
 
     // Without the archive there is a hole, and the error names the remedy.
     for database in [&behind, &new] {
-        let ended = said(run(&scratch, &address(database)).arg("--once"));
+        let ended = exit_of(run(&scratch, &address(database)).arg("--once"));
         must_end(&ended, 1, "Name the archive of rialto archive eod with --archive");
     }
     // A database that is behind, and a new one.
@@ -111,9 +112,9 @@ fn what_the_node_has_removed_comes_from_the_archive() {
 
 #[test]
 fn days_reconcile_when_the_first_commands_are_gone_and_all_snapshots_are_later() {
-    let scratch = Scratch::new();
+    let scratch = Scratch::in_memory();
     let mut exchange = traded(&scratch, |_| ());
-    let (logs, archives, database) = (scratch.logs(), scratch.archives(), scratch.file());
+    let (logs, archives, database) = (scratch.logs(), scratch.archives(), scratch.sqlite());
     catch_up_with(Some(&archives), &scratch, &database);
     let ignore = &mut |_: &Record<'_>| Ok(());
     let refused = reconcile(&logs, None, &database, None, ignore).unwrap_err().to_string();
@@ -148,12 +149,12 @@ fn days_reconcile_when_the_first_commands_are_gone_and_all_snapshots_are_later()
 
 #[test]
 fn a_day_that_is_missing_or_damaged_in_the_archive_is_named() {
-    let scratch = Scratch::new();
+    let scratch = Scratch::in_memory();
     drop(traded(&scratch, |_| ()));
-    let database = address(&scratch.file());
+    let database = address(&scratch.sqlite());
     let once = || {
         let mut command = run(&scratch, &database);
-        said(command.arg("--once").arg("--archive").arg(scratch.archives()))
+        exit_of(command.arg("--once").arg("--archive").arg(scratch.archives()))
     };
     let first = scratch.archives().join("2611230001");
     let path = first.join("events-0001.frames.zst");
@@ -172,6 +173,6 @@ fn a_day_that_is_missing_or_damaged_in_the_archive_is_named() {
     fs::rename(&first, &away).unwrap();
     let mut reconcile = crate::process::program();
     reconcile.args(["reconcile", "--database", &database, "--logs"]).arg(scratch.logs());
-    must_end(&said(&mut reconcile), 1, "with --archive");
-    must_end(&said(reconcile.arg("--archive").arg(scratch.archives())), 1, "lacks the day with");
+    must_end(&exit_of(&mut reconcile), 1, "with --archive");
+    must_end(&exit_of(reconcile.arg("--archive").arg(scratch.archives())), 1, "lacks the day with");
 }

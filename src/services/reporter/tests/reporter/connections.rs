@@ -2,10 +2,10 @@
 
 use postgres::Client;
 use rialto_reports::{Filter, Location, Question, Reporter};
-use rialto_site::history::{amend_some, eventful_day};
+use rialto_site::history::{amend_some, ended_day, eventful_day, open_day};
+use rialto_site::postgresql::Server;
 
-use crate::scratch::{ended_day, open_day};
-use crate::server::Server;
+use crate::databases::OnServer as _;
 use crate::{ask, catch_up, reconciled};
 
 /// Random orders of a day, whose events are enough for both connections.

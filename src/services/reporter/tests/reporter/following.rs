@@ -4,15 +4,15 @@ use std::fs;
 use std::time::Instant;
 
 use rialto_reports::Reports;
-use rialto_site::history::Exchange;
-use rialto_site::{Running, signal};
+use rialto_site::history::{Exchange, open_day};
+use rialto_site::{Running, Scratch, exit_of, must_end, signal};
 
+use crate::databases::InFile as _;
 use crate::process::{address, program, run};
-use crate::scratch::{must_end, open_day};
-use crate::{Scratch, reconciled, said, until};
+use crate::{reconciled, until};
 
 fn start(scratch: &Scratch) -> Running {
-    Running::spawn(&mut run(scratch, &address(&scratch.file())), &scratch.join("said")).unwrap()
+    Running::spawn(&mut run(scratch, &address(&scratch.sqlite())), &scratch.join("said")).unwrap()
 }
 
 /// How often the reporter has logged these words.
@@ -21,7 +21,7 @@ fn logged(scratch: &Scratch, words: &str) -> usize {
 }
 
 fn stored(scratch: &Scratch) -> u64 {
-    Reports::open(&scratch.file()).unwrap().reached().unwrap().0
+    Reports::open(&scratch.sqlite()).unwrap().reached().unwrap().0
 }
 
 /// Starts a reporter on a day of 50 random orders, and waits until it has stored them.
@@ -46,7 +46,7 @@ fn after_an_image_it_goes_on_where_the_database_ends() {
     replace_logs(&scratch, &image);
     until("the reporter has caught up again", || logged(&scratch, "has all events") == 2);
     assert_eq!(logged(&scratch, "the node has replaced its logs"), 1);
-    assert_eq!(reconciled(&scratch, &scratch.file()).days, 1);
+    assert_eq!(reconciled(&scratch, &scratch.sqlite()).days, 1);
 }
 
 #[test]
@@ -91,9 +91,11 @@ fn a_restore_stops_it_and_the_database_stays(transfers: i64) {
     assert_eq!(reporter.wait().code(), Some(1));
     assert_eq!((logged(&scratch, "Keep the database"), stored(&scratch)), (1, before));
     let mut status = program();
-    status.args(["status", "--database", &address(&scratch.file()), "--logs"]).arg(scratch.logs());
+    status
+        .args(["status", "--database", &address(&scratch.sqlite()), "--logs"])
+        .arg(scratch.logs());
     let reason = if transfers > 0 { "of another history" } else { r#""live":false"# };
-    must_end(&said(&mut status), 2, reason);
+    must_end(&exit_of(&mut status), 2, reason);
 }
 
 #[test]
@@ -110,7 +112,7 @@ mod long {
 
 #[test]
 fn it_waits_for_a_node_and_says_when_the_node_has_stopped() {
-    let scratch = Scratch::new();
+    let scratch = Scratch::in_memory();
     let _reporter = start(&scratch);
     until("the reporter waits", || logged(&scratch, "waiting for a node") == 1);
     let exchange = Exchange::new(&scratch.logs());
@@ -120,7 +122,13 @@ fn it_waits_for_a_node_and_says_when_the_node_has_stopped() {
     let stall = "is not running; the database may lack the newest events";
     until("the stall is logged", || logged(&scratch, stall) > 0);
     let mut status = program();
-    status.args(["status", "--database", &address(&scratch.file()), "--logs"]).arg(scratch.logs());
-    must_end(&said(&mut status), 2, r#""live":false,"reason":"the node on this host is not run"#);
+    status
+        .args(["status", "--database", &address(&scratch.sqlite()), "--logs"])
+        .arg(scratch.logs());
+    must_end(
+        &exit_of(&mut status),
+        2,
+        r#""live":false,"reason":"the node on this host is not run"#,
+    );
     assert_eq!(logged(&scratch, stall), 1);
 }

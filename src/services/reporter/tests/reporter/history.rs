@@ -6,13 +6,13 @@ use std::fs;
 use rialto::types::command::NewOrder;
 use rialto::types::{Side, TimeInForce};
 use rialto_reports::{Filter, Location, Past, Question, Reports, export_day};
-use rialto_site::history::{ALFA, BETA, Exchange, day_end};
+use rialto_site::Scratch;
+use rialto_site::history::{ALFA, BETA, Exchange, day_end, new_exchange};
 use serde_json::Value as Json;
 
 use crate::answers::{in_both, told};
 use crate::past::all_of;
-use crate::scratch::new_exchange;
-use crate::{Scratch, ask, reconciled, rows};
+use crate::{ask, reconciled, rows};
 
 /// On 2026-11-23 account 2 buys ACME in two sessions of one minute. Over night ACME becomes NEWCO,
 /// ten of its shares become one, and BOLT takes the symbol ACME. On the next day both trade.

@@ -3,10 +3,10 @@
 use rialto::types::command::{CommandHeader, InstrumentName, InstrumentUpdate, TickTableDefine};
 use rialto::types::{ListingRules, Nanos, Price, Symbol, TickStep, TickTable, pad_name};
 use rialto_reports::Location;
+use rialto_site::history::new_exchange;
 use zerocopy::FromZeros as _;
 
 use crate::answers::in_both;
-use crate::scratch::new_exchange;
 
 /// These columns of a table, a line for each row.
 fn lines(database: &Location, from: &str, columns: &str) -> Vec<String> {

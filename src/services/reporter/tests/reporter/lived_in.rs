@@ -4,22 +4,22 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use rialto::types::event::Event;
 use rialto_reports::{Keeper, Location, Reports};
-use rialto_site::history::{Exchange, Facts, Fill, Order, candles, live, same_rows};
-use rialto_site::{Random, prints};
+use rialto_site::history::{Exchange, Facts, Fill, Order, candles, live, new_exchange, same_rows};
+use rialto_site::postgresql::Server;
+use rialto_site::{Random, Scratch, prints};
 use serde_json::{Value as Json, json};
 
 use crate::answers::balances;
+use crate::databases::{InFile as _, OnServer as _};
 use crate::process::{address, program};
-use crate::scratch::new_exchange;
-use crate::server::Server;
-use crate::{Scratch, catch_up, past, reconciled, regulators, rows};
+use crate::{catch_up, past, reconciled, regulators, rows};
 
 const ALL_DATES: &str = "--from 2026-01-01";
 const MINUTE: u64 = 60_000_000_000;
 
 #[test]
 fn every_report_of_a_file_agrees_with_the_history() {
-    every_report_agrees(&Scratch::new().file());
+    every_report_agrees(&Scratch::in_memory().sqlite());
 }
 
 #[test]

@@ -2,12 +2,10 @@
 
 #![allow(clippy::unwrap_used)]
 
-#[path = "../../../archive/tests/archive/scratch.rs"]
-mod scratch;
-
 mod answers;
 mod archived;
 mod connections;
+mod databases;
 mod following;
 mod history;
 mod listing_rules;
@@ -21,7 +19,6 @@ mod reconciling;
 mod regulators;
 mod released;
 mod schema;
-mod server;
 mod shortfall;
 mod supervision;
 mod year;
@@ -29,17 +26,8 @@ mod year;
 use rialto_reports::{
     Filter, Location, Question, Reconciled, Record, ReportError, Reporter, Reports, reconcile,
 };
-use rialto_site::eventually as until;
+use rialto_site::{Scratch, eventually as until};
 use serde_json::Value as Json;
-
-use self::scratch::{Scratch, said};
-
-impl Scratch {
-    /// A SQLite database.
-    fn file(&self) -> Location {
-        Location::File(self.join("report.db"))
-    }
-}
 
 /// Stores all events of the logs in the database.
 fn catch_up(scratch: &Scratch, database: &Location) {

@@ -2,11 +2,12 @@
 
 use rialto::types::Nanos;
 use rialto_reports::{Filter, Past, Question, Record, Reports, Supervision, export_day};
-use rialto_site::history::eventful_day;
+use rialto_site::Scratch;
+use rialto_site::history::{ended_day, eventful_day};
+use rialto_site::postgresql::Server;
 
+use crate::databases::{InFile as _, OnServer as _};
 use crate::reconciling::execute;
-use crate::scratch::{Scratch, ended_day};
-use crate::server::Server;
 use crate::{ask, catch_up, rows};
 
 fn three_days() -> Scratch {
@@ -72,7 +73,7 @@ fn a_report_that_needs_a_removed_day_names_it_and_the_others_stay_the_same() {
 #[test]
 fn a_server_gives_the_pages_of_a_file_and_locks_no_old_day_for_a_new_one() {
     let (scratch, server) = (three_days(), Server::start());
-    let (database, file) = (&server.database("locks"), &scratch.file());
+    let (database, file) = (&server.database("locks"), &scratch.sqlite());
     catch_up(&scratch, database);
     catch_up(&scratch, file);
     let last = from("2026-11-25");

@@ -3,11 +3,12 @@
 use rialto::types::Nanos;
 use rialto_event_store::{Place, Reader};
 use rialto_reports::{Location, Past, Record, Reports};
+use rialto_site::Scratch;
 use rialto_site::history::{Facts, same_rows};
 use rialto_text::decimal::show;
 use serde_json::json;
 
-use crate::{Scratch, rows};
+use crate::rows;
 
 /// All of an account's past, in one page.
 pub(crate) fn all_of(account: u32) -> Past {

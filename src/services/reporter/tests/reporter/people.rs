@@ -4,19 +4,20 @@ use postgres::NoTls;
 use postgres::config::Host;
 use rialto::types::Nanos;
 use rialto_reports::{Decision, Location, OpenKey, People};
+use rialto_site::postgresql::Server;
+use rialto_site::{Scratch, exit_of, must_end};
 use serde_json::{Map, json};
 
 use crate::answers::told;
+use crate::databases::{InFile as _, OnServer as _};
 use crate::process::{address, program};
-use crate::scratch::must_end;
-use crate::server::Server;
-use crate::{Scratch, rows, said};
+use crate::rows;
 
 #[test]
 fn an_applicant_is_sealed_decided_about_and_erased() {
-    let scratch = Scratch::new();
+    let scratch = Scratch::in_memory();
     let server = Server::start();
-    for database in [scratch.file(), server.database("people")] {
+    for database in [scratch.sqlite(), server.database("people")] {
         let key = OpenKey::generate();
         let mut people = People::open(&database).unwrap();
         let person = |name: &str| Map::from_iter([("name".to_owned(), json!(name))]);
@@ -51,9 +52,9 @@ fn an_applicant_is_sealed_decided_about_and_erased() {
 
 #[test]
 fn every_access_to_personal_data_leaves_a_trace_and_an_erased_applicant_is_not_approved() {
-    let scratch = Scratch::new();
+    let scratch = Scratch::in_memory();
     let server = Server::start();
-    for database in [scratch.file(), server.database("accesses")] {
+    for database in [scratch.sqlite(), server.database("accesses")] {
         let (key, other) = (OpenKey::generate(), OpenKey::generate());
         let mut people = People::open(&database).unwrap();
         let ada = Map::from_iter([("name".to_owned(), json!("Ada"))]);
@@ -61,7 +62,7 @@ fn every_access_to_personal_data_leaves_a_trace_and_an_erased_applicant_is_not_a
         let clerk = |words: &str, key: &OpenKey| {
             let mut command = program();
             command.arg("people").args(words.split(' ')).args(["--database", &address(&database)]);
-            said(command.env("RIALTO_PEOPLE_KEY", key.reveal()).env("SUDO_USER", "clerk"))
+            exit_of(command.env("RIALTO_PEOPLE_KEY", key.reveal()).env("SUDO_USER", "clerk"))
         };
         must_end(&clerk("show 1", &key), 0, "Ada");
         assert_eq!(clerk("show 1", &other).0, Some(1));
@@ -98,8 +99,8 @@ fn an_address_with_two_hosts_follows_the_one_that_accepts_writes() {
 
 #[test]
 fn an_erasure_takes_the_reasons_and_leaves_nothing_in_the_files_of_an_open_database() {
-    let (scratch, server) = (Scratch::new(), Server::start());
-    for database in [scratch.file(), server.database("people")] {
+    let (scratch, server) = (Scratch::in_memory(), Server::start());
+    for database in [scratch.sqlite(), server.database("people")] {
         let (mut api, key) = (People::open(&database).unwrap(), OpenKey::generate().seal_key());
         let [ada, bob] = [1, 2].map(|at| api.apply(&Map::new(), &key, Nanos(at)).unwrap());
         let decision = Decision {

@@ -7,12 +7,12 @@ use std::thread;
 use std::time::Duration;
 
 use rialto_reports::{Filter, Location, Question, Reports};
-use rialto_site::Running;
-use rialto_site::history::{Exchange, eventful_day};
+use rialto_site::history::{Exchange, ended_day, eventful_day, open_day};
+use rialto_site::postgresql::Server;
+use rialto_site::{Running, Scratch, exit_of, must_end};
 
-use crate::scratch::{ended_day, must_end, open_day};
-use crate::server::Server;
-use crate::{Scratch, ask, catch_up, reconciled, said, until};
+use crate::databases::{InFile as _, OnServer as _};
+use crate::{ask, catch_up, reconciled, until};
 
 pub(crate) fn program() -> Command {
     rialto_site::command(env!("CARGO_BIN_EXE_rialto-reporter"))
@@ -59,10 +59,10 @@ fn count(database: &Location) -> [usize; 4] {
 fn survives_kills(database: &Location, orders: u32) {
     let (scratch, _exchange) = ended_day(orders);
     kill_repeatedly(&mut run(&scratch, &address(database)), 30, Duration::from_millis(3));
-    let (status, text) = said(run(&scratch, &address(database)).arg("--once"));
+    let (status, text) = exit_of(run(&scratch, &address(database)).arg("--once"));
     assert_eq!(status, Some(0), "{text}");
 
-    let whole = scratch.file();
+    let whole = scratch.sqlite();
     catch_up(&scratch, &whole);
     assert_eq!(count(database), count(&whole));
     let done = reconciled(&scratch, database);
@@ -71,8 +71,8 @@ fn survives_kills(database: &Location, orders: u32) {
 
 #[test]
 fn thirty_kills_lose_and_double_nothing_in_a_file() {
-    let scratch = Scratch::new();
-    survives_kills(&scratch.file(), 10_000);
+    let scratch = Scratch::in_memory();
+    survives_kills(&scratch.sqlite(), 10_000);
 }
 
 #[test]
@@ -108,19 +108,19 @@ fn a_server_that_crashes_and_comes_back_has_everything_once() {
 
 #[test]
 fn bad_input_is_refused_with_its_remedy_and_changes_nothing() {
-    let scratch = Scratch::new();
-    let file = address(&scratch.file());
-    let once = |scratch: &Scratch, database: &str| said(run(scratch, database).arg("--once"));
+    let scratch = Scratch::in_memory();
+    let file = address(&scratch.sqlite());
+    let once = |scratch: &Scratch, database: &str| exit_of(run(scratch, database).arg("--once"));
     // No log yet, and no database.
     must_end(&once(&scratch, &file), 1, "No such file");
-    let ended = said(program().args(["trades", "--database", "/nowhere/report.db"]));
+    let ended = exit_of(program().args(["trades", "--database", "/nowhere/report.db"]));
     must_end(&ended, 1, "no database here; rialto report run makes it");
 
     let mut exchange = Exchange::new(&scratch.logs());
     eventful_day(&mut exchange, 10);
     assert_eq!(once(&scratch, &file).0, Some(0));
     // The log of another exchange, and one that is behind.
-    let other = Scratch::new();
+    let other = Scratch::in_memory();
     let mut stranger = Exchange::new(&other.logs());
     eventful_day(&mut stranger, 0);
     must_end(&once(&other, &file), 1, "ends before event");
@@ -140,7 +140,7 @@ fn bad_input_is_refused_with_its_remedy_and_changes_nothing() {
     // A schema of the future.
     let connection = rusqlite::Connection::open(&file).unwrap();
     connection.execute_batch("UPDATE schema_version SET version = 1000").unwrap();
-    for ended in [once(&scratch, &file), said(program().args(["trades", "--database", &file]))] {
+    for ended in [once(&scratch, &file), exit_of(program().args(["trades", "--database", &file]))] {
         must_end(&ended, 1, "its schema is version 1000, and this program knows none after");
     }
     // No server at this address.
@@ -175,7 +175,7 @@ fn a_full_disk_is_waited_out() {
     command.args(["--mount", "--map-root-user", "sh", "-c", script, "sh"]).arg(&small);
     command.arg(reporter.get_program()).args(reporter.get_args());
     command.env("small", &small).env("saved", &saved).env("said", scratch.join("said"));
-    let (status, text) = said(&mut command);
+    let (status, text) = exit_of(&mut command);
     let its_words = fs::read_to_string(scratch.join("said")).unwrap_or_default();
     assert_eq!(status, Some(0), "{text}{its_words}");
     let database = Location::File(saved.join("report.db"));
@@ -186,11 +186,11 @@ fn a_full_disk_is_waited_out() {
 #[test]
 fn it_goes_on_with_the_log_of_another_node() {
     let (scratch, mut exchange) = open_day(200);
-    let database = scratch.file();
+    let database = scratch.sqlite();
     catch_up(&scratch, &database);
     exchange.end_day();
     // The logs of a cluster's nodes are the same bytes, but for how far each node's writer is.
-    let other = Scratch::new();
+    let other = Scratch::in_memory();
     for log in ["commands", "events"] {
         fs::create_dir_all(other.logs().join(log)).unwrap();
         for file in fs::read_dir(scratch.logs().join(log)).unwrap().map(Result::unwrap) {
@@ -206,8 +206,8 @@ fn it_goes_on_with_the_log_of_another_node() {
 
 #[test]
 fn each_day_is_reconciled_at_its_end_and_the_node_keeps_its_logs_until_then() {
-    let scratch = Scratch::new();
-    let (database, reported) = (scratch.file(), scratch.logs().join("reported"));
+    let scratch = Scratch::in_memory();
+    let (database, reported) = (scratch.sqlite(), scratch.logs().join("reported"));
     let mut exchange = Exchange::new(&scratch.logs());
     eventful_day(&mut exchange, 200);
     let mut command = run(&scratch, &address(&database));
@@ -254,14 +254,14 @@ fn a_day_is_reconciled_once_its_damaged_log_is_repaired() {
     let (scratch, _exchange) = ended_day(200);
     let [segment, reported] =
         ["commands/00000000.seg", "reported"].map(|name| scratch.logs().join(name));
-    catch_up(&scratch, &scratch.file());
+    catch_up(&scratch, &scratch.sqlite());
     fs::remove_file(&reported).unwrap();
     // Only the comparison reads the middle of the day again.
     let bytes = fs::read(&segment).unwrap();
     let at = bytes.iter().rposition(|byte| *byte != 0).unwrap() / 2;
     let file = fs::File::options().write(true).open(segment).unwrap();
     file.write_all_at(&[bytes[at] ^ 1], at as u64).unwrap();
-    let (mut command, said) = (run(&scratch, &address(&scratch.file())), scratch.join("said"));
+    let (mut command, said) = (run(&scratch, &address(&scratch.sqlite())), scratch.join("said"));
     let _reporter = Running::spawn(command.arg("--reconcile"), &said).unwrap();
     until("it fails", || fs::read_to_string(&said).unwrap().contains("cannot reconcile a day"));
     file.write_all_at(&[bytes[at]], at as u64).unwrap();
@@ -277,10 +277,10 @@ fn a_day_that_is_reconciled_after_a_restart_releases_its_logs() {
             serde_json::from_slice(&fs::read(&reported).unwrap()).unwrap();
         ["events", "commands"].map(|log| file[log]["last_sequence"].as_u64().unwrap())
     };
-    catch_up(&scratch, &scratch.file());
+    catch_up(&scratch, &scratch.sqlite());
     let ends = told();
     fs::rename(&reported, reported.with_extension("new")).unwrap();
-    let mut command = run(&scratch, &address(&scratch.file()));
+    let mut command = run(&scratch, &address(&scratch.sqlite()));
     let _reporter = Running::spawn(command.arg("--reconcile"), &scratch.join("said")).unwrap();
     until("the day is reported", || reported.exists());
     for (border, end) in told().into_iter().zip(ends) {

@@ -10,16 +10,16 @@ use rialto_reports::{
     Filter, Keeper, Load, Location, Past, Question, Record, ReportError, Reporter, Reports,
     Supervision, due_days, export_day,
 };
-use rialto_site::history::live;
-use rialto_site::{Random, must_say};
+use rialto_site::history::{live, new_exchange};
+use rialto_site::postgresql::Server;
+use rialto_site::{Random, Scratch, exit_of, must_end, must_say};
 use rusqlite::OptionalExtension as _;
 use serde_json::Value as Json;
 
+use crate::databases::{InFile as _, OnServer as _};
 use crate::process::{address, program};
 use crate::reconciling::execute;
-use crate::scratch::{must_end, new_exchange};
-use crate::server::Server;
-use crate::{Scratch, See, ask, catch_up, reconciled, rows, said, until};
+use crate::{See, ask, catch_up, reconciled, rows, until};
 
 const QUESTIONS: [Question; 11] = {
     use Question::*;
@@ -54,7 +54,7 @@ impl History {
     fn of(scratch: Scratch) -> Self {
         rialto_day_archive::eod::archive(&scratch.logs(), &scratch.archives(), Cut::USUAL, |_| ())
             .unwrap();
-        catch_up(&scratch, &scratch.file());
+        catch_up(&scratch, &scratch.sqlite());
         let days = sessions(&scratch.archives()).unwrap();
         let mut dates: Vec<_> = days.iter().map(|day| day.0).collect();
         dates.dedup();
@@ -108,7 +108,7 @@ impl History {
             note((*name).into(), &mut |see| reports.supervise(*report, filter, None, see));
         }
         note("tax".into(), &mut |see| reports.gains(filter, see));
-        let trades = ask(&self.scratch.file(), Question::Executions, filter);
+        let trades = ask(&self.scratch.sqlite(), Question::Executions, filter);
         if let Some((first, last)) = trades.first().zip(trades.last()) {
             let number = |row: &Json, column: &str| row[column].as_u64().unwrap();
             let account = number(last, "account").try_into().unwrap();
@@ -123,8 +123,8 @@ impl History {
             note("life".into(), &mut |see| reports.order(number(last, "order_number"), see));
         }
         let archive = self.scratch.archives();
-        let archive =
-            Some(archive.as_path()).filter(|_| address(database) != address(&self.scratch.file()));
+        let archive = Some(archive.as_path())
+            .filter(|_| address(database) != address(&self.scratch.sqlite()));
         let files = export_day(database, archive, date, &self.scratch.join("out"));
         let texts = files
             .map(|all| all.iter().map(|it| fs::read_to_string(&it.path).unwrap().into()).collect());
@@ -136,7 +136,7 @@ impl History {
     /// refused, or that declare themselves incomplete.
     fn refused(&self, database: &Location, date: Date, account: Option<u32>) -> Vec<String> {
         let [right, found] =
-            [&self.scratch.file(), database].map(|it| self.answers(it, date, account));
+            [&self.scratch.sqlite(), database].map(|it| self.answers(it, date, account));
         let mut refused = Vec::new();
         for ((name, right), (_, found)) in right.into_iter().zip(found) {
             match found {
@@ -162,7 +162,7 @@ impl History {
     fn has_carried_orders(&self, pruned: &Location) {
         let kept = self.days.iter().find(|day| day.0 == self.dates[self.dates.len() - 2]).unwrap();
         let first = Summary::read(&kept.1).unwrap().events.first_sequence;
-        let file = rusqlite::Connection::open(address(&self.scratch.file())).unwrap();
+        let file = rusqlite::Connection::open(address(&self.scratch.sqlite())).unwrap();
         let sql = format!(
             "SELECT DISTINCT account, first_order FROM order_conditions JOIN orders USING \
              (order_number) WHERE first_order < {first} AND order_number > {first} LIMIT 20"
@@ -170,7 +170,7 @@ impl History {
         let mut carried = file.prepare(&sql).unwrap();
         let carried = carried.query_map([], |row| <(u32, u32)>::try_from(row)).unwrap();
         let [mut whole, mut pruned] =
-            [&self.scratch.file(), pruned].map(|it| Reports::open(it).unwrap());
+            [&self.scratch.sqlite(), pruned].map(|it| Reports::open(it).unwrap());
         for (account, order) in carried.map(Result::unwrap) {
             // A Modify may have changed the kind of sale, and the row of the entry is gone.
             let sql = format!(
@@ -199,7 +199,7 @@ impl History {
 
     /// Prunes a database, and loads one date in `every` again.
     fn prune_and_load(&self, every: usize, new: impl Fn(&str) -> Location) {
-        let (pruned, whole) = (new("pruned"), self.scratch.file());
+        let (pruned, whole) = (new("pruned"), self.scratch.sqlite());
         catch_up(&self.scratch, &pruned);
         assert!(self.close(&pruned).prune(2, 1..=u64::MAX, u64::MAX).unwrap());
         let last = self.last_date();
@@ -319,13 +319,14 @@ fn other_firms_keep_their_trades_and_supervision_and_the_error_loads_their_order
     execute(database, WITHOUT_OTHERS_LOTS);
     let from = format!("--from={}", history.last_date());
     let tax = |database| {
-        said(program().args(["tax", "--account=2", &from, "--database", &address(database)]))
+        exit_of(program().args(["tax", "--account=2", &from, "--database", &address(database)]))
     };
     let (new, whole, error) =
-        (Location::File(scratch.join("NEW")), scratch.file(), tax(database).1);
+        (Location::File(scratch.join("NEW")), scratch.sqlite(), tax(database).1);
     let remedy = error.split_once("rialto report ").unwrap().1.replace("ARCHIVE", "archives");
-    let load =
-        |words: &str| said(program().args(words.split_whitespace()).current_dir(scratch.join("")));
+    let load = |words: &str| {
+        exit_of(program().args(words.split_whitespace()).current_dir(scratch.join("")))
+    };
     must_end(&load(&remedy), 0, "is loaded");
     assert_eq!(tax(&new), tax(&whole));
     Keeper::open(database).unwrap().close_days().unwrap();
@@ -357,7 +358,7 @@ fn tax_and_cost_of_omitted_firms_outlast_the_removed_days() {
     let loaded = &Location::File(scratch.join("loaded"));
     history.load(history.last_date(), loaded);
     let filter = Filter { from: Some(history.last_date()), ..Filter::default() };
-    let [right, found @ ..] = [&scratch.file(), few, loaded].map(|database| {
+    let [right, found @ ..] = [&scratch.sqlite(), few, loaded].map(|database| {
         let mut reports = Reports::open(database).unwrap();
         let mut cost = reports.cost_basis(2).unwrap();
         cost.retain(|_, totals| totals[0] != 0);
@@ -397,7 +398,7 @@ fn a_day_stays_without_a_sound_copy_and_an_interrupted_removal_ends_beside_a_rea
 #[test]
 fn a_database_begins_with_the_nearest_closing_file_that_is_sound() {
     let history = History::lived_in();
-    history.close(&history.scratch.file());
+    history.close(&history.scratch.sqlite());
     let (archive, database) = (history.scratch.archives(), history.scratch.join("new"));
     let begins = || Load::begin_late(&archive, &Location::File(database.clone()));
     assert!(!begins().unwrap(), "the first day is there");
@@ -434,7 +435,7 @@ fn a_database_whose_load_has_failed_gives_no_report() {
         (&history.scratch.archives(), &Location::File(history.scratch.join("loaded")));
     fs::remove_dir_all(&history.days[3].1).unwrap();
     Load { archive, logs: None, from: None, to: None, firms: None }.fill(loaded).unwrap_err();
-    let tax = said(program().args(["tax", "--database"]).arg(address(loaded)));
+    let tax = exit_of(program().args(["tax", "--database"]).arg(address(loaded)));
     must_end(&tax, 1, "its load has not finished");
 }
 
@@ -449,7 +450,11 @@ fn a_loaded_database_refuses_later_dates_until_a_reporter_has_gone_on() {
     for report in ["trades", "tax", "closes", "statement 1"] {
         for option in ["--from", "--to"] {
             let words = report.split(' ').chain([option, &last, "--database"]);
-            must_end(&said(program().args(words).arg(address(loaded))), 1, "was loaded only up to");
+            must_end(
+                &exit_of(program().args(words).arg(address(loaded))),
+                1,
+                "was loaded only up to",
+            );
         }
     }
     catch_up(&history.scratch, loaded);
@@ -463,7 +468,7 @@ mod long {
 
     #[test]
     fn over_a_year_a_pruned_database_with_loaded_days_answers_as_a_whole_one() {
-        let scratch = Scratch::new();
+        let scratch = Scratch::in_memory();
         fs::create_dir(scratch.logs()).unwrap();
         rialto_engine::tests::days::write_year(51, true, &scratch.logs());
         let history = History::of(scratch);

@@ -7,16 +7,16 @@ use std::fs;
 use rialto::types::Date;
 use rialto::types::event::Event;
 use rialto_reports::{Location, export_day};
-use rialto_site::history::{Facts, Order, live, same_rows};
-use rialto_site::{Random, must_say};
+use rialto_site::history::{Facts, Order, live, new_exchange, open_day, same_rows};
+use rialto_site::postgresql::Server;
+use rialto_site::{Random, Scratch, exit_of, must_end, must_say};
 use rusqlite::Connection;
 use serde_json::{Value as Json, json};
 
+use crate::catch_up;
+use crate::databases::{InFile as _, OnServer as _};
 use crate::process::{address, program};
 use crate::reconciling::execute;
-use crate::scratch::{must_end, new_exchange, open_day};
-use crate::server::Server;
-use crate::{Scratch, catch_up, said};
 
 /// Exports a date. Returns the events of each file, by the name of their type.
 fn export(scratch: &Scratch, database: &Location, date: Date) -> BTreeMap<String, Vec<Json>> {
@@ -116,7 +116,7 @@ fn right_events(
 fn both_databases_give_the_same_export() {
     let ((scratch, mut exchange), server) = (new_exchange(), Server::start());
     live(&mut exchange, Random::seed(), |_| ());
-    let [in_file, on_server] = [scratch.file(), server.database("regulators")].map(|database| {
+    let [in_file, on_server] = [scratch.sqlite(), server.database("regulators")].map(|database| {
         catch_up(&scratch, &database);
         ["2026-11-23", "2026-11-25"].map(|date| export(&scratch, &database, date.parse().unwrap()))
     });
@@ -147,11 +147,11 @@ fn both_databases_give_the_same_export() {
 #[test]
 fn a_gap_in_the_events_of_an_order_stops_the_export_and_is_named() {
     let (scratch, mut exchange) = open_day(300);
-    let (database, out) = (scratch.file(), scratch.join("out"));
+    let (database, out) = (scratch.sqlite(), scratch.join("out"));
     let export = || {
         let mut command = program();
         command.args(["regulators", "--date", "2026-11-23", "--database", &address(&database)]);
-        said(command.arg("--out").arg(&out))
+        exit_of(command.arg("--out").arg(&out))
     };
     must_end(&export(), 1, "rialto report run makes it");
     catch_up(&scratch, &database);
@@ -188,7 +188,7 @@ fn a_gap_in_the_events_of_an_order_stops_the_export_and_is_named() {
 fn a_gap_in_an_order_that_outlives_its_session_stops_the_export() {
     let (scratch, mut exchange) = new_exchange();
     live(&mut exchange, Random::seed(), |_| ());
-    let (database, facts) = (scratch.file(), exchange.facts());
+    let (database, facts) = (scratch.sqlite(), exchange.facts());
     catch_up(&scratch, &database);
     // A stop order that waits through a night, and an order that is reduced in a break.
     let calm = || facts.orders.values().filter(|it| it.symbol == "CALM");

@@ -4,13 +4,15 @@ use std::fs;
 use std::path::Path;
 
 use rialto_reports::{Keeper, Location, People, Reports};
+use rialto_site::history::open_day;
+use rialto_site::postgresql::Server;
+use rialto_site::{Scratch, exit_of, must_end};
 
 use crate::answers::told;
+use crate::databases::{InFile as _, OnServer as _};
 use crate::process::{address, run};
 use crate::reconciling::execute;
-use crate::scratch::{must_end, open_day};
-use crate::server::Server;
-use crate::{Scratch, catch_up, reconciled, rows, said};
+use crate::{catch_up, reconciled, rows};
 
 /// A file of `tests/released`, which the README of its folder describes.
 fn stored(name: &str) -> Vec<u8> {
@@ -88,13 +90,13 @@ fn continues(
     before: impl Fn(&Location),
     after: impl Fn(&Location),
 ) {
-    let scratch = Scratch::new();
+    let scratch = Scratch::in_memory();
     for log in ["commands", "events"] {
         fs::create_dir_all(scratch.logs().join(log)).unwrap();
         fs::write(scratch.logs().join(log).join("00000000.seg"), segment(log)).unwrap();
     }
     let (server, (other, _exchange)) = (Server::start(), open_day(0));
-    let in_files = [scratch.file(), Location::File(scratch.join("new.db"))];
+    let in_files = [scratch.sqlite(), Location::File(scratch.join("new.db"))];
     let on_server = [server.database("old"), server.database("anew")];
     for ([old, new], dump) in [(in_files, "sqlite.sql"), (on_server, "postgres.sql")] {
         execute(&old, &String::from_utf8(released(schema, dump)).unwrap());
@@ -112,7 +114,7 @@ fn continues(
             );
             reads.insert_str(0, "SET ROLE analyst;");
         }
-        let once = |scratch| said(run(scratch, &address(&old)).arg("--once"));
+        let once = |scratch| exit_of(run(scratch, &address(&old)).arg("--once"));
         must_end(&once(&other), 1, "nothing was written");
         let version = "SELECT CAST(version AS text) FROM schema_version";
         assert_eq!(texts(&old, version, version), [schema.to_string()]);

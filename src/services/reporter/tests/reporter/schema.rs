@@ -5,11 +5,12 @@ use std::fs;
 use std::path::Path;
 
 use rialto_reports::{Filter, Location, Question, Reports};
-use rialto_site::history::{Exchange, eventful_day};
+use rialto_site::Scratch;
+use rialto_site::history::{Exchange, eventful_day, open_day};
+use rialto_site::postgresql::Server;
 
-use crate::scratch::open_day;
-use crate::server::Server;
-use crate::{Scratch, ask, catch_up, reconciled};
+use crate::databases::{InFile as _, OnServer as _};
+use crate::{ask, catch_up, reconciled};
 
 /// The tables with their columns, as the page lists them, and the columns that it explains.
 fn documented() -> (Vec<(String, Vec<String>)>, BTreeSet<String>) {
@@ -34,9 +35,9 @@ fn documented() -> (Vec<(String, Vec<String>)>, BTreeSet<String>) {
 
 #[test]
 fn the_dictionary_has_every_table_and_every_column() {
-    let scratch = Scratch::new();
+    let scratch = Scratch::in_memory();
     drop(Exchange::new(&scratch.logs()));
-    let database = scratch.file();
+    let database = scratch.sqlite();
     catch_up(&scratch, &database);
     let Location::File(path) = &database else { panic!("a file") };
     let connection = rusqlite::Connection::open(path).unwrap();
@@ -77,7 +78,7 @@ fn a_database_has_its_indexes_once_it_has_caught_up() {
         "transfers_of_account",
     ];
     let (scratch, mut exchange) = open_day(0);
-    let file = scratch.file();
+    let file = scratch.sqlite();
     let all = [&NAMES[..1], &["balances_of_day", "candles_of_day"], &NAMES[1..]].concat();
     let in_file = || -> Vec<String> {
         let Location::File(path) = &file else { panic!("a file") };
@@ -198,7 +199,7 @@ fn a_server_whose_partitions_have_keys_from_their_tables_is_brought_to_this_vers
 #[test]
 fn a_database_of_the_first_version_is_brought_to_this_one() {
     let (scratch, mut exchange) = open_day(0);
-    let database = scratch.file();
+    let database = scratch.sqlite();
     catch_up(&scratch, &database);
     let trades = ask(&database, Question::Trades, &Filter::default());
     let Location::File(path) = &database else { panic!("a file") };
@@ -229,7 +230,7 @@ mod long {
     fn a_database_that_is_still_filled_finds_the_events_of_an_order_by_an_index() {
         let ((scratch, _exchange), server) = (super::open_day(150_000), super::Server::start());
         let names = ["order_events_of_order", "executions_of_order", "orders_in_place_of"];
-        for (database, suffix) in [(scratch.file(), ""), (server.database("filled"), "_day_1")] {
+        for (database, suffix) in [(scratch.sqlite(), ""), (server.database("filled"), "_day_1")] {
             assert!(
                 !Reporter::open(&scratch.logs(), None, &database)
                     .unwrap()

@@ -1,16 +1,18 @@
 //! A report says when its database has not reached the time that was asked for.
 
 use rialto_reports::{Filter, Reports};
+use rialto_site::Scratch;
 
-use crate::{Scratch, catch_up};
+use crate::catch_up;
+use crate::databases::InFile as _;
 
 #[test]
 fn only_a_report_that_may_lack_events_says_so() {
-    let scratch = Scratch::new();
+    let scratch = Scratch::in_memory();
     std::fs::create_dir(scratch.logs()).unwrap();
     rialto_engine::tests::days::write_year(51, true, &scratch.logs());
-    catch_up(&scratch, &scratch.file());
-    let mut reports = Reports::open(&scratch.file()).unwrap();
+    catch_up(&scratch, &scratch.sqlite());
+    let mut reports = Reports::open(&scratch.sqlite()).unwrap();
     for (to, is_behind, expected) in [
         ("2099-01-05", false, Some("has not reached 2099-01-05")),
         ("2001-01-05", true, None),

@@ -5,12 +5,12 @@ use rialto::types::{Epoch, FirmCode, Isin, Lei, Nanos, Phase, PortId, PortKind, 
 use rialto_reports::{Filter, Question, Reports, Supervision};
 use rialto_site::Random;
 use rialto_site::commands::At;
-use rialto_site::history::{ALFA, BETA, day_end};
+use rialto_site::history::{ALFA, BETA, day_end, new_exchange};
 use zerocopy::FromZeros as _;
 
 use crate::answers::{in_both, told};
+use crate::databases::InFile as _;
 use crate::history::exported;
-use crate::scratch::new_exchange;
 use crate::{ask, catch_up, reconciled, rows};
 
 #[test]
@@ -120,7 +120,7 @@ fn abuses_raise_an_alert_and_innocent_trading_none() {
 #[test]
 fn sums_that_follow_a_date_with_busts_give_the_reports_of_its_end() {
     let (scratch, mut exchange) = new_exchange();
-    let (database, mut random) = (scratch.file(), Random(Random::seed()));
+    let (database, mut random) = (scratch.sqlite(), Random(Random::seed()));
     exchange.activate(4);
     for day in 1..=3 {
         exchange.start_day();

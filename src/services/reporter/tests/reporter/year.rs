@@ -8,11 +8,11 @@ use rialto_config::Zone;
 use rialto_config::market::Market;
 use rialto_reports::{Filter, Question, Reports};
 use rialto_site::commands::At;
-use rialto_site::history::{ALFA, BETA, day_end};
+use rialto_site::history::{ALFA, BETA, day_end, new_exchange};
 use zerocopy::FromZeros as _;
 
 use crate::answers::balances;
-use crate::scratch::new_exchange;
+use crate::databases::InFile as _;
 use crate::{ask, catch_up, reconciled};
 
 const MARKET: &str = "time_zone = 'America/New_York'
@@ -28,10 +28,10 @@ const MARKET: &str = "time_zone = 'America/New_York'
 
 #[test]
 fn a_year_in_which_the_oracle_agrees_with_every_event_reconciles() {
-    let scratch = crate::Scratch::new();
+    let scratch = crate::Scratch::in_memory();
     std::fs::create_dir(scratch.logs()).unwrap();
     rialto_engine::tests::days::write_year(51, true, &scratch.logs());
-    let database = scratch.file();
+    let database = scratch.sqlite();
     catch_up(&scratch, &database);
     assert!(reconciled(&scratch, &database).days > 400);
     let after_lunch = "SELECT COUNT(*) FROM trade_amendments a JOIN trades t USING (match_number) \
@@ -102,7 +102,7 @@ fn a_year_reconciles_and_has_no_trade_outside_its_hours() {
         }
         exchange.give(&day_end());
     }
-    let database = scratch.file();
+    let database = scratch.sqlite();
     catch_up(&scratch, &database);
     assert_eq!(reconciled(&scratch, &database).days, u64::from(sessions));
     assert_eq!(balances(&database), exchange.balances());

@@ -129,3 +129,19 @@ impl Outcome for (bool, String) {
 pub fn signal(process: u32, name: &str) {
     succeeds(Command::new("sh").args(["-c", &format!("kill -{name} {process}")]));
 }
+
+/// Checks a result of [`exit_of`]: its exit code, and that it has these words.
+#[track_caller]
+pub fn must_end((status, text): &(Option<i32>, String), code: i32, words: &str) {
+    assert_eq!(*status, Some(code), "{text}");
+    assert!(text.contains(words), "{text}");
+}
+
+/// Runs a program, and returns its exit code and both of its outputs.
+#[track_caller]
+pub fn exit_of(command: &mut Command) -> (Option<i32>, String) {
+    let output = command.output();
+    let std::process::Output { status, stdout, stderr } =
+        output.unwrap_or_else(|error| panic!("cannot start {command:?}: {error}"));
+    (status.code(), String::from_utf8([stdout, stderr].concat()).unwrap())
+}

@@ -4,8 +4,9 @@
 //!
 //! Tests of the services and benchmarks start a [`Venue`]. Tests of the node alone start a [`Node`]
 //! at a [`Site`], which they can configure, damage and restart. Each protocol has one client:
-//! [`Broker`] for OUCH, [`fix`], and [`http`] with [`websocket`]. Nothing is shared through a
-//! static, because each test may be a process of its own. No item of this crate is promised.
+//! [`Broker`] for OUCH, [`fix`], and [`http`] with [`websocket`]. [`pipeline`] runs the agents of
+//! a node on one thread, and [`history`] an engine alone. Nothing is shared through a static,
+//! because each test may be a process of its own. No item of this crate is promised.
 #![allow(
     clippy::unwrap_used,
     missing_docs,
@@ -20,14 +21,17 @@ mod cluster;
 mod command;
 pub mod commands;
 mod config;
+pub mod corpus;
 mod deadlines;
 pub mod fix;
 pub mod history;
 pub mod http;
 mod market;
 mod node;
+pub mod pipeline;
 mod plan;
 mod port;
+pub mod postgresql;
 pub mod process;
 mod random;
 mod running;
@@ -53,8 +57,8 @@ pub use {
     broker::{Broker, WAYS, immediate, order, price, said},
     cluster::{FAILOVER_MS, QUICK_MS, STEADY_MS, counter},
     command::{
-        Outcome, command, fails, installed, must_say, output, prints, python, rialto, run, signal,
-        succeeds, tied,
+        Outcome, command, exit_of, fails, installed, must_end, must_say, output, prints, python,
+        rialto, run, signal, succeeds, tied,
     },
     config::NodeConfig,
     deadlines::keep_users_deadlines,

@@ -28,6 +28,16 @@ impl Scratch {
         TempDir::with_prefix_in("rialto-", folder).map(Self)
     }
 
+    /// The directory for the logs of an exchange.
+    pub fn logs(&self) -> PathBuf {
+        self.join("logs")
+    }
+
+    /// The directory for its archived days.
+    pub fn archives(&self) -> PathBuf {
+        self.join("archives")
+    }
+
     /// The path of a file in the directory, as a command's argument.
     pub fn file(&self, name: &str) -> String {
         self.join(name).display().to_string()

@@ -15,6 +15,7 @@ mod dates;
 mod days;
 mod exchange;
 mod facts;
+mod fixtures;
 mod flow;
 #[cfg(test)]
 mod tests;
@@ -23,6 +24,7 @@ pub use dates::{live, venue};
 pub use days::{REFUSED_REQUEST, day_of_busts, day_of_order_types, eventful_day};
 pub use exchange::{ALFA, BETA, Exchange, SLOW, day_end};
 pub use facts::{Facts, Fill, Movement, Order, Session, candles};
+pub use fixtures::{ended_day, new_exchange, open_day};
 pub use flow::amend_some;
 use serde_json::Value as Json;
 

@@ -1,27 +1,24 @@
 //! The agents of a node on one thread, with a transport that the test provides, logs in `/dev/shm`,
 //! and simulated time. Tests and benchmarks of the whole path run it cycle by cycle.
 
-#[path = "../../benches/src/engine/path/stages.rs"]
+pub mod orders;
 mod stages;
 
 use std::fmt::Write as _;
 use std::path::Path;
 
-use rialto::agent::{Agent, Watch};
-use rialto::config::market::Market;
-use rialto::counters::{COUNTERS_FILE, CounterFile};
-use rialto::engine::Capacity;
-use rialto::gateway::{Gateway, GatewayConfig};
-use rialto::market_data::MarketData;
-use rialto::net::{PortNetworks, Transport};
-use rialto::types::Nanos;
-use rialto_site::Scratch;
+use rialto_config::market::Market;
+use rialto_engine::Capacity;
+use rialto_gateway::{Gateway, GatewayConfig};
+use rialto_market_data::MarketData;
+use rialto_net::{PortNetworks, Transport};
+use rialto_protocol::types::Nanos;
+use rialto_runtime::agent::{Agent, Watch};
+use rialto_runtime::counters::{COUNTERS_FILE, CounterFile};
 use rialto_workloads::OPENING;
 
-pub(crate) use self::stages::Core;
-
-/// The error of [`stages`].
-type Failure = Box<dyn std::error::Error>;
+pub use self::stages::{Core, login};
+use crate::Scratch;
 
 /// Simulated duration of a duty cycle.
 const CYCLE: Nanos = Nanos::from_micros(10);
@@ -29,16 +26,17 @@ const CYCLE: Nanos = Nanos::from_micros(10);
 const OPENING_CYCLES: usize = 100;
 
 /// The whole path from the transport to the feed.
-pub(crate) struct Pipeline<T: Transport> {
-    pub(crate) gateway: Gateway<T>,
-    pub(crate) market_data: MarketData,
-    pub(crate) core: Core,
+#[derive(Debug)]
+pub struct Pipeline<T: Transport> {
+    pub gateway: Gateway<T>,
+    pub market_data: MarketData,
+    pub core: Core,
 }
 
 impl Core {
     /// Opens a market and starts its day: two firms, ALFA and BETA, with a port each, the
     /// instrument ACME, and the additional definitions in `rules`.
-    pub(crate) fn open(segment_bytes: u64, rules: &str) -> Self {
+    pub fn open(segment_bytes: u64, rules: &str) -> Self {
         Self::for_gateways(1, segment_bytes, rules)
     }
 
@@ -61,7 +59,7 @@ impl Core {
     }
 
     /// Runs one duty cycle of both agents.
-    pub(crate) fn cycle(&mut self) {
+    pub fn cycle(&mut self) {
         self.now = self.now.after(CYCLE);
         self.sequencer.do_work(self.now).unwrap();
         self.engine.do_work(self.now).unwrap();
@@ -70,17 +68,17 @@ impl Core {
 
 impl<T: Transport + std::fmt::Debug> Pipeline<T> {
     /// Opens the whole path over `transport`, ready for logins.
-    pub(crate) fn open(transport: T, segment_bytes: u64, rules: &str) -> Self {
+    pub fn open(transport: T, segment_bytes: u64, rules: &str) -> Self {
         Self::over(transport, Core::open(segment_bytes, rules), None, None)
     }
 
     /// Opens the whole path over the first of several gateways; see [`Core::further`].
-    pub(crate) fn first_of(gateways: usize, transport: T, rules: &str) -> Self {
+    pub fn first_of(gateways: usize, transport: T, rules: &str) -> Self {
         Self::over(transport, Core::for_gateways(gateways, 16 << 20, rules), None, None)
     }
 
     /// Opens the whole path, with a limit of messages per second for each session.
-    pub(crate) fn open_throttled(
+    pub fn open_throttled(
         transport: T,
         segment_bytes: u64,
         messages_per_second_max: Option<u32>,
@@ -89,11 +87,7 @@ impl<T: Transport + std::fmt::Debug> Pipeline<T> {
     }
 
     /// Opens the whole path, with the networks from which ports may log in.
-    pub(crate) fn open_told(
-        transport: T,
-        segment_bytes: u64,
-        networks: Watch<PortNetworks>,
-    ) -> Self {
+    pub fn open_told(transport: T, segment_bytes: u64, networks: Watch<PortNetworks>) -> Self {
         Self::over(transport, Core::open(segment_bytes, ""), None, Some(networks))
     }
 
@@ -114,7 +108,7 @@ impl<T: Transport + std::fmt::Debug> Pipeline<T> {
     }
 
     /// Runs one duty cycle of all agents, each through `run`.
-    pub(crate) fn cycle(&mut self, run: &mut dyn FnMut(&mut dyn Agent, Nanos)) {
+    pub fn cycle(&mut self, run: &mut dyn FnMut(&mut dyn Agent, Nanos)) {
         let Self { gateway, market_data, core } = self;
         core.now = core.now.after(CYCLE);
         run(gateway, core.now);
@@ -125,23 +119,23 @@ impl<T: Transport + std::fmt::Debug> Pipeline<T> {
     }
 
     /// Advances time without running a cycle.
-    pub(crate) fn wait(&mut self, span: Nanos) {
+    pub fn wait(&mut self, span: Nanos) {
         self.core.now = self.core.now.after(span);
     }
 
     /// The login packet of a port that requests new messages only.
-    pub(crate) fn login(&self, port: &str) -> Vec<u8> {
+    pub fn login(&self, port: &str) -> Vec<u8> {
         self.login_from(port, 0)
     }
 
     /// The login packet of a port that requests the messages of the day from `sequence` on.
-    pub(crate) fn login_from(&self, port: &str, sequence: u64) -> Vec<u8> {
-        stages::login(&self.core.secrets, port, sequence)
+    pub fn login_from(&self, port: &str, sequence: u64) -> Vec<u8> {
+        login(&self.core.secrets, port, sequence)
     }
 }
 
 /// Definitions of `count` additional ports of ALFA.
-pub(crate) fn ports(count: usize) -> String {
+pub fn ports(count: usize) -> String {
     let rules = (0..count).map(|number| {
         format!(
             "[[port]]\nname = \"{}\"\nfirm = \"ALFA\"\nkind = \"order_entry\"\n\
@@ -152,8 +146,30 @@ pub(crate) fn ports(count: usize) -> String {
     rules.collect()
 }
 
+/// Fees, which go to `fee_account`, and limits of every kind that are too high to refuse an order.
+/// The text ends in the table `[[limit]]`, so a caller can append keys to that.
+pub fn fees_and_limits(fee_account: usize) -> String {
+    format!(
+        "[[fee]]
+        account = {fee_account}
+        maker_bp = '-0.20'
+        taker_bp = '0.30'
+        [[limit]]
+        currency = 'USD'
+        order_quantity_max = 999999
+        order_notional_max = '1000000000.00'
+        collar_bp = 9000
+        shares_per_day_max = 1000000000000
+        open_orders_max = 1000000
+        gross_exposure_max = '900000000000000.00'
+        net_exposure_max = '900000000000000.00'
+        message_rate_max = 4000000000
+        symbol_message_rate_max = 4000000000\n"
+    )
+}
+
 /// The name of an additional port.
-pub(crate) fn port_name(number: usize) -> String {
+pub fn port_name(number: usize) -> String {
     format!("P{number:05}")
 }
 

@@ -1,58 +1,57 @@
-//! Builds the agents of a node for one thread and simulated time. The tests of the pipeline include
-//! this file too; whoever includes it names the type `Failure`.
-#![allow(dead_code, reason = "several programs include this file, and each uses a part of it")]
+//! Builds the agents of a node for one thread and simulated time.
 
+use std::error::Error;
 use std::fmt::Debug;
 use std::path::Path;
 use std::sync::Arc;
 
-use rialto::agent::{Progress, ReadyFlag, Tracer};
-use rialto::config::market::Market;
-use rialto::config::secrets::{PortSecrets, load_or_create_cluster_key};
-use rialto::counters::{CounterBlock, CounterFile, CounterSet as _};
-use rialto::engine::{
+use rialto_config::market::Market;
+use rialto_config::secrets::{PortSecrets, load_or_create_cluster_key};
+use rialto_engine::{
     Capacity, Engine, EngineAgent, EngineParts, IndexSeed, RecoveredEngine, RecoveryParts,
     counter_block,
 };
-use rialto::event_store::{LogKind, Options, Reader, Writer};
-use rialto::gateway::{
+use rialto_event_store::{LogKind, Options, Reader, Writer};
+use rialto_gateway::{
     Gateway, GatewayConfig, GatewayCounters, GatewayParts, MergePosition, OldEventsReader,
 };
-use rialto::market_data::{FeedCounters, FeedStart, MarketData, MarketDataParts, Publishes};
-use rialto::net::{DATAGRAM_LINES_MAX, Transport};
-use rialto::ring::{Consumer, Producer, ring};
-use rialto::sequencer::{Sequencer, SequencerCounters, SequencerParts};
-use rialto::types::command::{CommandHeader, DayStart, TermStart};
-use rialto::types::{
+use rialto_market_data::{FeedCounters, FeedStart, MarketData, MarketDataParts, Publishes};
+use rialto_net::{DATAGRAM_LINES_MAX, Transport};
+use rialto_protocol::types::command::{CommandHeader, DayStart, TermStart};
+use rialto_protocol::types::{
     ClusterKey, Date, Nanos, PortKind, PortName, RECORD_LINES_MAX, Record as _, ResumePoint,
     SessionId,
 };
-use rialto::wire::itch;
-use rialto::wire::soup::{LOGIN_REQUEST_BYTES_MAX, LoginRequest};
-use rialto_site::Scratch;
+use rialto_protocol::wire::itch;
+use rialto_protocol::wire::soup::{LOGIN_REQUEST_BYTES_MAX, LoginRequest};
+use rialto_runtime::agent::{Progress, ReadyFlag, Tracer};
+use rialto_runtime::counters::{CounterBlock, CounterFile, CounterSet as _};
+use rialto_runtime::ring::{Consumer, Producer, ring};
+use rialto_sequencer::{Sequencer, SequencerCounters, SequencerParts};
 use rialto_workloads::OPENING;
 use zerocopy::FromZeros as _;
 
-use super::Failure;
+use crate::Scratch;
 
 const TERM: u32 = 1;
 const RING_LINES: usize = 16 * 1024;
 
 /// Sequencer and engine with their logs, and a ring that leads to the sequencer.
-pub(crate) struct Core {
-    pub(crate) commands: Producer,
+#[derive(Debug)]
+pub struct Core {
+    pub commands: Producer,
     /// The rings of further gateways.
     rings: Vec<Producer>,
-    pub(crate) sequencer: Sequencer,
-    pub(crate) engine: EngineAgent,
-    pub(crate) command_log: Reader,
-    pub(crate) events: Reader,
+    pub sequencer: Sequencer,
+    pub engine: EngineAgent,
+    pub command_log: Reader,
+    pub events: Reader,
     progress: Arc<Progress>,
     counters: CounterFile,
-    pub(crate) now: Nanos,
-    pub(super) secrets: PortSecrets,
+    pub now: Nanos,
+    pub secrets: PortSecrets,
     /// The sequencer and the engine report the steps of a traced order to it.
-    pub(super) tracer: Tracer,
+    pub tracer: Tracer,
     key: ClusterKey,
     /// The directory of the files, if it is to be removed with them.
     pub(super) scratch: Option<Scratch>,
@@ -60,7 +59,7 @@ pub(crate) struct Core {
 
 impl Core {
     /// With all files in `directory`. The first cycles define the market and start its day.
-    pub(super) fn within(
+    pub fn within(
         directory: &Path,
         mut counters: CounterFile,
         market: &Market,
@@ -68,7 +67,7 @@ impl Core {
         segment_bytes: u64,
         seed: u8,
         gateways: usize,
-    ) -> Result<Self, Failure> {
+    ) -> Result<Self, Box<dyn Error>> {
         let key = load_or_create_cluster_key(&directory.join("cluster.key"))?;
         let secrets = PortSecrets::generate(market.port_names())?;
         let log = |name: &str, kind| {
@@ -114,8 +113,8 @@ impl Core {
             start,
             proposals,
             inputs,
-            system_clock: rialto::agent::SystemClock::STEADY,
-            alarm: rialto::agent::Alarm::default(),
+            system_clock: rialto_runtime::agent::SystemClock::STEADY,
+            alarm: rialto_runtime::agent::Alarm::default(),
             tracer: tracer.clone(),
             progress: Arc::clone(&progress),
             published,
@@ -144,7 +143,7 @@ impl Core {
     }
 
     /// Order entry without limits, traces and UFO.
-    pub(super) fn gateway_config(&self) -> GatewayConfig {
+    pub fn gateway_config(&self) -> GatewayConfig {
         GatewayConfig {
             day: None,
             serves: PortKind::OrderEntry,
@@ -160,7 +159,7 @@ impl Core {
     }
 
     /// The agents around the core. The gateway takes over the ring to the sequencer.
-    pub(super) fn fronts<T: Transport + Debug>(
+    pub fn fronts<T: Transport + Debug>(
         &mut self,
         config: GatewayConfig,
         transport: T,
@@ -187,7 +186,7 @@ impl Core {
     }
 
     /// The next gateway beside that of [`Core::fronts`]. The first `shards` of all are shards.
-    pub(crate) fn further<T: Transport>(&mut self, transport: T, shards: usize) -> Gateway<T> {
+    pub fn further<T: Transport>(&mut self, transport: T, shards: usize) -> Gateway<T> {
         let index = self.progress.gateways.len() - self.rings.len();
         let shard = u8::try_from(index).expect("a few gateways");
         let config = GatewayConfig { shard, ufo_sessions_max: 8, ..self.gateway_config() };
@@ -207,7 +206,7 @@ impl Core {
         counters: CounterBlock,
     ) -> Gateway<T> {
         let parts = GatewayParts {
-            durability: rialto::event_store::Durability::Memory,
+            durability: rialto_event_store::Durability::Memory,
             config,
             transport,
             commands,
@@ -226,7 +225,7 @@ impl Core {
 }
 
 /// The login packet of a port that requests the messages of the day from `sequence` on.
-pub(super) fn login(secrets: &PortSecrets, port: &str, sequence: u64) -> Vec<u8> {
+pub fn login(secrets: &PortSecrets, port: &str, sequence: u64) -> Vec<u8> {
     let name = PortName::new(port).expect("six characters");
     let secret = secrets.get(name).expect("all ports have a secret").reveal();
     let secret = SessionId::new(&secret).expect("ten characters").0;

@@ -2,15 +2,17 @@
 
 use std::fs;
 use std::os::unix::fs::{MetadataExt as _, PermissionsExt as _, chown};
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 
-use rialto_reports::Location;
-use rialto_site::{Scratch, succeeds};
+use crate::scratch::profile_directory;
+use crate::{Scratch, eventually, succeeds};
 
-use crate::until;
+/// The superuser of every server.
+pub const USER: &str = "reporter";
 
-pub(crate) struct Server {
+#[derive(Debug)]
+pub struct Server {
     directory: Scratch,
     process: Option<Child>,
     /// The TCP port on loopback, which takes TLS; by default there is none.
@@ -18,7 +20,7 @@ pub(crate) struct Server {
 }
 
 impl Server {
-    pub(crate) fn start() -> Self {
+    pub fn start() -> Self {
         let directory = Scratch::within(&std::env::temp_dir()).unwrap();
         if let Some((user, group)) = other_user() {
             chown(&directory, Some(user), Some(group)).unwrap();
@@ -33,8 +35,9 @@ impl Server {
     /// it, and the others unpack its result.
     fn make_data(&self) {
         let version = programs().display().to_string().replace('/', "-");
-        let template =
-            PathBuf::from(format!("{}/initdb{version}.tar", env!("CARGO_TARGET_TMPDIR")));
+        let folder = profile_directory().with_file_name("tmp");
+        fs::create_dir_all(&folder).unwrap();
+        let template = folder.join(format!("initdb{version}.tar"));
         let lock = fs::File::create(template.with_extension("lock")).unwrap();
         lock.lock().unwrap();
         if let Ok(template) = fs::File::open(&template) {
@@ -43,7 +46,7 @@ impl Server {
             return;
         }
         let mut initdb = self.command("initdb");
-        initdb.args(["--auth=trust", "--username=reporter", "--encoding=UTF8", "--locale=C"]);
+        initdb.args(["--auth=trust", "--username", USER, "--encoding=UTF8", "--locale=C"]);
         succeeds(initdb.args(["--no-sync", "--wal-segsize=1", "-D", "data"]));
         let unfinished = template.with_extension("part");
         let file = fs::File::create(&unfinished).unwrap();
@@ -52,7 +55,7 @@ impl Server {
     }
 
     /// A server with this certificate, whose key lies beside it, and its port.
-    pub(crate) fn with_tls(certificate: &std::path::Path) -> (Self, u16) {
+    pub fn with_tls(certificate: &Path) -> (Self, u16) {
         let mut server = Self::start();
         server.crash();
         for (from, to) in [
@@ -60,7 +63,9 @@ impl Server {
             (&certificate.with_file_name("key.pem"), "data/server.key"),
         ] {
             let (to, (user, group)) = (server.directory.join(to), other_user().unzip());
-            rialto_control_plane::files::write_private(&to, &fs::read(from).unwrap()).unwrap();
+            fs::copy(from, &to).unwrap();
+            // The server refuses a key that others can read.
+            fs::set_permissions(&to, fs::Permissions::from_mode(0o600)).unwrap();
             chown(&to, user, group).unwrap();
         }
         let port = std::net::TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap().port();
@@ -70,7 +75,7 @@ impl Server {
     }
 
     /// Starts the server, again if it was stopped.
-    pub(crate) fn begin(&mut self) {
+    pub fn begin(&mut self) {
         let sockets = format!("unix_socket_directories={}", self.directory.display());
         let mut command = self.command("postgres");
         command.arg("-D").arg(self.directory.join("data"));
@@ -83,11 +88,12 @@ impl Server {
         }
         let log = fs::File::create(self.directory.join("log")).unwrap();
         self.process = Some(command.stderr(log).stdout(Stdio::null()).spawn().unwrap());
-        until("PostgreSQL starts", || self.config("postgres").connect(postgres::NoTls).is_ok());
+        let probe = || self.client("pg_isready").arg("--dbname=postgres").output().unwrap();
+        eventually("PostgreSQL starts", || probe().status.success());
     }
 
     /// Stops the server as in a crash: connections end, and open transactions are lost.
-    pub(crate) fn crash(&mut self) {
+    pub fn crash(&mut self) {
         if let Some(mut process) = self.process.take() {
             let data = self.directory.join("data");
             let mut stop = self.command("pg_ctl");
@@ -98,27 +104,32 @@ impl Server {
     }
 
     /// The socket as the host of a URL. Companions have no capabilities, also if root runs them.
-    #[allow(dead_code, reason = "for the tests of desk and API")]
-    pub(crate) fn host_for_companions(&self) -> String {
+    pub fn host_for_companions(&self) -> String {
         fs::set_permissions(&self.directory, fs::Permissions::from_mode(0o755)).unwrap();
         self.directory.display().to_string().replace('/', "%2F")
     }
 
-    /// An empty database.
-    pub(crate) fn database(&self, name: &str) -> Location {
-        let mut client = self.config("postgres").connect(postgres::NoTls).unwrap();
-        client.batch_execute(&format!("CREATE DATABASE {name}")).unwrap();
-        let server = rialto_reports::Server { config: self.config(name), root_certificate: None };
-        Location::Server(Box::new(server))
+    /// The directory of the server's Unix socket.
+    pub fn sockets(&self) -> &Path {
+        &self.directory
     }
 
-    pub(crate) fn config(&self, database: &str) -> postgres::Config {
-        let mut config = postgres::Config::new();
-        config.host_path(&self.directory).user("reporter").dbname(database);
-        if let Some(port) = self.port {
-            config.port(port);
-        }
-        config
+    /// The TCP port of a server with TLS. It is also a part of the socket's name.
+    pub const fn port(&self) -> Option<u16> {
+        self.port
+    }
+
+    /// Creates an empty database.
+    pub fn create_database(&self, name: &str) {
+        succeeds(self.client("createdb").arg(name));
+    }
+
+    /// A client program of PostgreSQL's that connects to this server's socket.
+    fn client(&self, program: &str) -> Command {
+        let mut command = self.command(program);
+        command.args(["--username", USER, "--host"]).arg(self.sockets());
+        command.args(self.port.map(|port| format!("--port={port}")));
+        command
     }
 
     /// A program of PostgreSQL's, or one with an absolute path, as the server's user: never root.

@@ -2,21 +2,22 @@
 //!
 //! A failure prints its seed and its input. `RIALTO_SEED=n` repeats it. Add the input to
 //! `tests/corpus/TARGET` as a file.
+#![allow(clippy::print_stdout, clippy::print_stderr, reason = "the seed and bytes of a failure")]
 
 use std::fs;
 use std::path::Path;
 use std::thread;
 
-use rialto_site::Random;
+use crate::Random;
 
 /// The most changes in one mutation.
 const CHANGES_MAX: usize = 6;
 /// The largest size of an input.
 const BYTES_MAX: usize = 16 * 1024;
 
-/// Calls `target` with each input of its corpus, then with `rounds` mutations of them.
-pub(crate) fn replay(name: &str, target: fn(&[u8]), rounds: usize) {
-    let inputs = inputs(name);
+/// Calls `target` with each input in the directory `corpus`, then with `rounds` mutations of them.
+pub fn replay(corpus: &Path, target: fn(&[u8]), rounds: usize) {
+    let inputs = inputs(corpus);
     for (file, input) in &inputs {
         give(file, input, target);
     }
@@ -36,9 +37,8 @@ pub(crate) fn replay(name: &str, target: fn(&[u8]), rounds: usize) {
 }
 
 /// Every file of the corpus with its name, sorted by name.
-fn inputs(name: &str) -> Vec<(String, Vec<u8>)> {
-    let directory = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/corpus").join(name);
-    let paths = fs::read_dir(&directory).unwrap().map(|entry| entry.unwrap().path());
+fn inputs(directory: &Path) -> Vec<(String, Vec<u8>)> {
+    let paths = fs::read_dir(directory).unwrap().map(|entry| entry.unwrap().path());
     let mut inputs: Vec<_> =
         paths.map(|path| (path.display().to_string(), fs::read(path).unwrap())).collect();
     inputs.sort();

@@ -1,0 +1,39 @@
+//! The databases of a test: a SQLite file in its directory, or one on its PostgreSQL server.
+
+use rialto_reports::Location;
+use rialto_site::Scratch;
+use rialto_site::postgresql::{Server, USER};
+
+pub(crate) trait InFile {
+    /// A SQLite database.
+    fn sqlite(&self) -> Location;
+}
+
+pub(crate) trait OnServer {
+    /// Creates an empty database.
+    fn database(&self, name: &str) -> Location;
+    /// The settings of a connection to a database.
+    fn config(&self, database: &str) -> postgres::Config;
+}
+
+impl InFile for Scratch {
+    fn sqlite(&self) -> Location {
+        Location::File(self.join("report.db"))
+    }
+}
+
+impl OnServer for Server {
+    fn database(&self, name: &str) -> Location {
+        self.create_database(name);
+        Location::Server(Box::new(self.config(name)))
+    }
+
+    fn config(&self, database: &str) -> postgres::Config {
+        let mut config = postgres::Config::new();
+        config.host_path(self.sockets()).user(USER).dbname(database);
+        if let Some(port) = self.port() {
+            config.port(port);
+        }
+        config
+    }
+}
