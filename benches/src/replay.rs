@@ -65,7 +65,7 @@ pub(crate) fn run(args: &Args) -> Result<Outcome, BenchError> {
     let directory = scratch(env::temp_dir(), "replay")?;
     let make = |name: &str, symbols, messages| {
         let path = directory.path().join(name);
-        write_day(&path, symbols, (messages, 1_000)).map_err(BenchError::file(&path)).map(|()| path)
+        write_day(&path, symbols, messages, 1_000).map_err(BenchError::file(&path)).map(|()| path)
     };
     let messages = args.options.at_most(args.messages, 200_000);
     let short = make("short.itch", SYMBOLS, messages)?;
@@ -100,9 +100,9 @@ pub(crate) fn run(args: &Args) -> Result<Outcome, BenchError> {
     .map(|(name, figure)| (name.to_owned(), figure))
     .into();
     let sparse = directory.path().join("sparse.itch");
-    write_day(&sparse, 1, (messages / 10, 1_000_000)).map_err(BenchError::file(&sparse))?;
-    lockstep(args, "", (&short, messages), &mut figures)?;
-    lockstep(args, "sparse_", (&sparse, messages / 10), &mut figures)?;
+    write_day(&sparse, 1, messages / 10, 1_000_000).map_err(BenchError::file(&sparse))?;
+    lockstep(args, "", &short, messages, &mut figures)?;
+    lockstep(args, "sparse_", &sparse, messages / 10, &mut figures)?;
     let mut json = json!({"host": host, "messages": messages, "large_symbols": args.symbols});
     let mut text =
         format!("{messages} messages; long: ten times as many; large: {} symbols\n", args.symbols);
@@ -126,7 +126,8 @@ run(open(sys.argv[1], 'rb').read())";
 fn lockstep(
     args: &Args,
     prefix: &str,
-    (file, messages): (&Path, u64),
+    file: &Path,
+    messages: u64,
     figures: &mut Figures,
 ) -> Result<(), BenchError> {
     let replay = |program: &Command| {
@@ -196,7 +197,7 @@ fn play(file: &Path) -> Result<Value, BenchError> {
 
 /// Writes a made-up day: each message changes a random side of a random book. Once the books are
 /// full, 43 % are adds and 40 % deletes, and the rest replaces, executions and partial cancels.
-fn write_day(path: &Path, symbols: u16, (messages, gap_ns): (u64, u64)) -> io::Result<()> {
+fn write_day(path: &Path, symbols: u16, messages: u64, gap_ns: u64) -> io::Result<()> {
     let mut out = BufWriter::new(File::create(path)?);
     let mut random = Random(1);
     // By symbol and side: the shares of each order, by its distance from the middle and its id.
@@ -209,9 +210,8 @@ fn write_day(path: &Path, symbols: u16, (messages, gap_ns): (u64, u64)) -> io::R
         let locate = u16::try_from(at / 2 + 1).expect("a symbol's number");
         let (symbol, middle) = (format!("S{locate:<7}"), (2_000 + u32::from(locate)) * CENT);
         let price = |away: u32| if is_buy { middle - away * CENT } else { middle + away * CENT };
-        let mut put = |kind: u8, fields: &[&[u8]]| {
-            write_message(&mut out, (kind, locate, id * gap_ns), fields)
-        };
+        let mut put =
+            |kind: u8, fields: &[&[u8]]| write_message(&mut out, kind, locate, id * gap_ns, fields);
         let (away, shares) = (1 + below(&mut random, DEPTH), 100 * (1 + below(&mut random, 5)));
         let (new_shares, new_price) = (shares.to_be_bytes(), price(away).to_be_bytes());
         let (choice, is_full) = (random.below(100), orders.len() >= RESTING);
@@ -252,7 +252,9 @@ fn write_day(path: &Path, symbols: u16, (messages, gap_ns): (u64, u64)) -> io::R
 /// Writes a message, this many nanoseconds after the open.
 fn write_message(
     out: &mut impl Write,
-    (kind, locate, nanos): (u8, u16, u64),
+    kind: u8,
+    locate: u16,
+    nanos: u64,
     fields: &[&[u8]],
 ) -> io::Result<()> {
     let time = (34_200_000_000_000 + nanos).to_be_bytes();

@@ -94,7 +94,8 @@ impl Plan {
     pub(super) fn measure(
         &self,
         options: &Common,
-        (rounds, shorten): (u32, u32),
+        rounds: u32,
+        shorten: u32,
         at: &Directories<'_>,
     ) -> Result<Measured, BenchError> {
         let this = program::rialto_path()?;

@@ -106,7 +106,7 @@ pub(crate) fn run(args: &Args) -> Result<Outcome, BenchError> {
         consensus_alone(memory.path(), rounds, shorten)?
     };
     let at = Directories { memory: memory.path(), disk: disk.path() };
-    args.plan.measure(&args.options, (rounds, shorten), &at)?.add_to(&mut parts);
+    args.plan.measure(&args.options, rounds, shorten, &at)?.add_to(&mut parts);
     let Parts { mut json, text, figures, distributions } = parts;
     (json["rounds"], json["host"]) = (json!(rounds), json!(host));
     json["host"]["durability"] = json!(args.plan.durability);

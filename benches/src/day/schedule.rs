@@ -112,8 +112,8 @@ impl Brokers {
             let watch = scope.spawn(watch);
             // Each has its own phase, so that none finds the node awake from another.
             let singles = [
-                ("fix", scope.spawn(|| schedule.singles((FIX_SHARE, 293), || Ok(fix.bid()?)))),
-                ("rest", scope.spawn(|| schedule.singles((REST_SHARE, 733), rest))),
+                ("fix", scope.spawn(|| schedule.singles(FIX_SHARE, 293, || Ok(fix.bid()?)))),
+                ("rest", scope.spawn(|| schedule.singles(REST_SHARE, 733, rest))),
             ];
             move_to_core(usize::from(spins && has_core));
             // A real-time thread that spins would starve the companions.
@@ -205,7 +205,8 @@ impl Schedule {
     /// pass meanwhile are left out, or the client would measure its own queue.
     fn singles(
         &self,
-        (share, phase): (u64, u32),
+        share: u64,
+        phase: u32,
         mut ask: impl FnMut() -> Result<u64, Failure>,
     ) -> Result<Distribution, Failure> {
         move_to_core(0);

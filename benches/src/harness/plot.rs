@@ -46,15 +46,16 @@ struct Drawing {
 impl Drawing {
     /// Draws the frame, the titles and the time axis, which reaches from `least` to `longest`
     /// nanoseconds.
-    fn begin(title: &str, host: &str, range: (u64, u64)) -> Self {
-        Self::with_labels(title, host, range, label)
+    fn begin(title: &str, host: &str, least: u64, longest: u64) -> Self {
+        Self::with_labels(title, host, least, longest, label)
     }
 
     /// As [`Drawing::begin`], for another unit.
     fn with_labels(
         title: &str,
         host: &str,
-        (least, longest): (u64, u64),
+        least: u64,
+        longest: u64,
         label: fn(u64) -> String,
     ) -> Self {
         let text = format!(
@@ -124,7 +125,7 @@ impl Drawing {
 pub(crate) fn rates(points: &[Point], title: &str, host: &str) -> String {
     let rate_max = points.iter().map(|point| point.rate).max().unwrap_or(1).max(1);
     let longest = points.iter().map(|point| point.p50_ns.max(point.p99_ns)).max();
-    let mut drawing = Drawing::begin(title, host, (SWEEP_LEAST_NS, longest.unwrap_or(0)));
+    let mut drawing = Drawing::begin(title, host, SWEEP_LEAST_NS, longest.unwrap_or(0));
     let x = |rate: u64| LEFT + (RIGHT - LEFT) * rate / rate_max;
     for point in points {
         drawing.mark(x(point.rate), &format!("{}k", point.rate / 1_000));
@@ -141,7 +142,7 @@ pub(crate) fn rates(points: &[Point], title: &str, host: &str) -> String {
 pub(crate) fn memory(programs: &[(&str, &[u64])], title: &str, host: &str) -> String {
     let most = programs.iter().flat_map(|(_, kib)| kib.iter().copied()).max().unwrap_or(0);
     let label = |kib| format!("{} MiB", kib >> 10);
-    let mut drawing = Drawing::with_labels(title, host, (1_024, most.next_power_of_two()), label);
+    let mut drawing = Drawing::with_labels(title, host, 1_024, most.next_power_of_two(), label);
     let x = |percent: u64| LEFT + (RIGHT - LEFT) * percent / 100;
     for percent in (0..=100).step_by(10) {
         drawing.mark(x(percent), &format!("{percent} %"));
@@ -161,7 +162,7 @@ pub(crate) fn percentiles(distributions: &Distributions, title: &str, host: &str
     let filled = || distributions.iter().filter(|(_, distribution)| !distribution.is_empty());
     let least = filled().map(|(_, distribution)| distribution.at(0.0)).min().unwrap_or(0);
     let longest = filled().map(|(_, distribution)| distribution.max()).max().unwrap_or(0);
-    let mut drawing = Drawing::begin(title, host, (1 << least.max(1).ilog2(), longest));
+    let mut drawing = Drawing::begin(title, host, 1 << least.max(1).ilog2(), longest);
     let steps = DECADES * STEPS_PER_DECADE;
     let x = |step: u64| LEFT + (RIGHT - LEFT) * step / steps;
     for (decade, percent) in (0..).zip(PERCENTS) {

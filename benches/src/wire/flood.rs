@@ -194,7 +194,11 @@ fn orders_during(
     let command = generator(args, &device, mac, args.rate);
     let generator = run.start_beyond(&format!("generator-{session}"), &command)?;
     run.children.await_line(generator, FLOODING, START_MAX)?;
-    let measured = run.run_client(session..=session, (1, args.samples), &[])?;
+    let measured = run.run_client(
+        session..=session,
+        super::Sampling { rounds: 1, samples: args.samples },
+        &[],
+    )?;
     run.children.close_input(generator);
     let said = run.last_line(generator, END_MAX)?;
     let sent = said.parse().map_err(|_| BenchError::Answer(said))?;

@@ -55,7 +55,8 @@ impl Hosts {
     pub(super) fn run(
         &self,
         options: &Common,
-        (place, backends): (Place, &[Medium]),
+        place: Place,
+        backends: &[Medium],
         measure: impl FnOnce(&Place, &[Medium], &Path) -> Result<Outcome, BenchError>,
     ) -> Result<Outcome, BenchError> {
         let (Some(remote), Some(node), Some(brokers)) =
@@ -74,7 +75,7 @@ impl Hosts {
         let card = Card::probe(node, self.card.as_deref())?;
         let cores = Cores { client: self.remote_core.unwrap_or(place.cores.client), ..place.cores };
         let made = directories()?;
-        let there = self.describe_remote(remote, (brokers, cores.client), made[1].path())?;
+        let there = self.describe_remote(remote, brokers, cores.client, made[1].path())?;
         let place = Place {
             device: card.device.clone(),
             hugepages: false,
@@ -96,7 +97,8 @@ impl Hosts {
     fn describe_remote(
         &self,
         remote: &Remote,
-        (address, core): (Ipv4Addr, usize),
+        address: Ipv4Addr,
+        core: usize,
         scratch: &Path,
     ) -> Result<Description, BenchError> {
         let words = ["describe".to_owned(), address.to_string(), core.to_string()];

@@ -20,7 +20,7 @@ use super::breakdown;
 use super::client::{Measured, port_name};
 use super::remote::Job;
 use super::step::{Feed, SETTLE};
-use super::{Medium, Place, logs};
+use super::{Medium, Place, Sampling, logs};
 use crate::error::BenchError;
 use crate::harness::programs::{last_line, result, this, this_beyond_the_wire, tied};
 
@@ -94,13 +94,13 @@ impl<'a> Run<'a> {
     /// Measures echoes and orders.
     pub(super) fn measure(
         &mut self,
-        (rounds, samples): (u32, u32),
+        sampling: Sampling,
         more: &[&str],
     ) -> Result<Measured, BenchError> {
         let echoes = self.sessions.min(ECHOES_MAX.into()).to_string();
         let node = self.start_node()?;
         let options = [&["--echo-port", FIRST_ECHO_PORT, "--echoes", &echoes], more].concat();
-        let measured = self.run_client(1..=self.sessions, (rounds, samples), &options)?;
+        let measured = self.run_client(1..=self.sessions, sampling, &options)?;
         self.stop(node)?;
         Ok(measured)
     }
@@ -110,7 +110,11 @@ impl<'a> Run<'a> {
         &mut self,
     ) -> Result<Option<[u64; breakdown::STEPS.len()]>, BenchError> {
         let node = self.start_node()?;
-        self.run_client(1..=self.sessions, (1, BREAKDOWN_ORDERS), &["--keep"])?;
+        self.run_client(
+            1..=self.sessions,
+            Sampling { rounds: 1, samples: BREAKDOWN_ORDERS },
+            &["--keep"],
+        )?;
         self.end(node)?;
         let steps = breakdown::read(&self.logs)?;
         self.clear()?;
@@ -239,18 +243,18 @@ impl<'a> Run<'a> {
         fs::remove_dir_all(&self.logs).map_err(BenchError::file(&self.logs))
     }
 
-    /// Lets the sessions of these ports enter `samples` orders in each of `rounds` rounds.
+    /// Lets the sessions of these ports enter the orders of all rounds.
     pub(super) fn run_client(
         &mut self,
         ports: RangeInclusive<u32>,
-        (rounds, samples): (u32, u32),
+        sampling: Sampling,
         options: &[&str],
     ) -> Result<Measured, BenchError> {
         let numbers = [
             ("--first", ports.start().to_string()),
             ("--sessions", ports.count().to_string()),
-            ("--rounds", rounds.to_string()),
-            ("--samples", samples.to_string()),
+            ("--rounds", sampling.rounds.to_string()),
+            ("--samples", sampling.samples.to_string()),
         ];
         let numbers = numbers.iter().flat_map(|(name, value)| [*name, value.as_str()]);
         let options = options.iter().copied().chain(numbers).map(str::to_owned).collect();

@@ -10,7 +10,7 @@ use serde_json::json;
 
 use super::inside::Run;
 use super::loss_client::{Measured, RATE};
-use super::{Medium, Place};
+use super::{Medium, Place, Sampling};
 use crate::error::BenchError;
 use crate::harness::figures::{Figure, Figures, each, hundredths};
 use crate::harness::outcome::Outcome;
@@ -30,7 +30,7 @@ pub(super) fn run(
     place: &Place,
     backends: &[Medium],
     percent: u8,
-    (rounds, samples): (u32, u32),
+    sampling: Sampling,
     scratch: &Path,
 ) -> Result<Outcome, BenchError> {
     let on_wire: Vec<_> =
@@ -56,7 +56,7 @@ pub(super) fn run(
         let name = backend.name();
         eprintln!("bench: {name}");
         let measured =
-            place.with_address(backend, || measure(place, backend, (rounds, samples), scratch))?;
+            place.with_address(backend, || measure(place, backend, sampling, scratch))?;
         let [p50, p90, p99] = measured.order_ns.map(|times| Figure::lower(each(&times, 1_000)));
         let all = [p50, p90, p99, Figure::lower(each(&measured.replay_ns, 1_000_000))];
         json[name] = json!({
@@ -89,9 +89,10 @@ fn row(name: &str, cells: impl IntoIterator<Item = String>) -> String {
 fn measure(
     place: &Place,
     backend: Medium,
-    (rounds, samples): (u32, u32),
+    sampling: Sampling,
     scratch: &Path,
 ) -> Result<Measured, BenchError> {
+    let Sampling { rounds, samples } = sampling;
     let mut run = Run::new(place, backend, 2, scratch, "loss")?;
     let node = run.start_node()?;
     let options = vec![format!("--rounds={rounds}"), format!("--samples={samples}")];

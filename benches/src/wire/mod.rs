@@ -111,6 +111,14 @@ pub(crate) struct Args {
     hosts: Hosts,
 }
 
+/// How many orders are timed.
+#[derive(Clone, Copy, Debug)]
+struct Sampling {
+    rounds: u32,
+    /// The orders of each round.
+    samples: u32,
+}
+
 /// The cores of the node and of the client.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 struct Cores {
@@ -159,31 +167,33 @@ impl Medium {
 /// Runs the bench.
 pub(crate) fn run(args: &Args) -> Result<Outcome, BenchError> {
     let Args { options, rounds, samples, backends, device, hugepages, loss, hosts, .. } = args;
-    let each = (options.at_most(*rounds, 5), options.at_most(*samples, 500));
+    let sampling =
+        Sampling { rounds: options.at_most(*rounds, 5), samples: options.at_most(*samples, 500) };
     let in_lab =
         Place { hugepages: *hugepages, ..Place::in_lab(device, args.cores, args.durability) };
-    hosts.run(options, (in_lab, backends), |place, backends, scratch| {
+    hosts.run(options, in_lab, backends, |place, backends, scratch| {
         if let Some(percent) = *loss {
-            return loss::run(place, backends, percent, each, scratch);
+            return loss::run(place, backends, percent, sampling, scratch);
         }
-        let mut report = Report::new(place.host()?, each, place.cores, place.durability);
+        let mut report = Report::new(place.host()?, sampling, place.cores, place.durability);
         for &backend in backends {
             eprintln!("bench: {}", backend.name());
-            let measured = place.with_address(backend, || measure(place, backend, each, scratch));
+            let measured =
+                place.with_address(backend, || measure(place, backend, sampling, scratch));
             report.backends.push(measured?);
         }
         Ok(report.outcome())
     })
 }
 
-/// Measures `each` rounds and samples over one backend.
+/// Measures orders and echoes over one backend.
 fn measure(
     place: &Place,
     backend: Medium,
-    each: (u32, u32),
+    sampling: Sampling,
     scratch: &Path,
 ) -> Result<Backend, BenchError> {
-    let measured = Run::new(place, backend, 1, scratch, "figures")?.measure(each, &[])?;
+    let measured = Run::new(place, backend, 1, scratch, "figures")?.measure(sampling, &[])?;
     let mut once = Run::new(place, backend, 1, scratch, "breakdown")?;
     let steps = once.breakdown()?;
     let service = once.config.service().filter(|_| backend != Medium::Kernel);

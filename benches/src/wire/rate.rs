@@ -16,7 +16,7 @@ use super::inside::Run;
 use super::place::Place;
 use super::report::Backend;
 use super::step::Step;
-use super::{Cores, Medium, cores};
+use super::{Cores, Medium, Sampling, cores};
 use crate::error::BenchError;
 use crate::harness::Common;
 use crate::harness::durability::Durability;
@@ -84,7 +84,7 @@ pub(crate) struct Args {
 
 const RATES: [u64; 8] = [10_000, 25_000, 50_000, 100_000, 150_000, 200_000, 250_000, 300_000];
 /// Rounds of the echo, and samples in each.
-const ECHOES: (u32, u32) = (3, 200);
+const ECHOES: Sampling = Sampling { rounds: 3, samples: 200 };
 const TIMEOUT: Duration = Duration::from_mins(1);
 
 /// The way from the brokers to the node, with its floor: an echo, and single orders beside it.
@@ -103,7 +103,7 @@ fn even(text: &str) -> Result<u32, String> {
 pub(crate) fn run(args: &Args) -> Result<Outcome, BenchError> {
     let Args { options, hosts, backend, device, cores, .. } = args;
     let in_lab = Place::in_lab(device, *cores, args.durability);
-    hosts.run(options, (in_lab, &[*backend]), |place, backends, scratch| {
+    hosts.run(options, in_lab, &[*backend], |place, backends, scratch| {
         place.with_address(backends[0], || sweep(args, place, backends[0], scratch))
     })
 }

@@ -4,10 +4,10 @@
 use serde::Serialize;
 use serde_json::{Map, Value, json};
 
-use super::Cores;
 use super::breakdown::STEPS;
 use super::client::{Measured, Percentiles, Round};
 use super::greedy::{BURST_ORDERS, BesideGreedy};
+use super::{Cores, Sampling};
 use crate::harness::distribution::{Distribution, Distributions};
 use crate::harness::durability::Durability;
 use crate::harness::figures::{Figure, Figures, float, hundredths};
@@ -72,7 +72,7 @@ struct Micros {
 impl Report {
     pub(super) fn new(
         host: Host,
-        (rounds, samples): (u32, u32),
+        sampling: Sampling,
         cores: Cores,
         durability: Durability,
     ) -> Self {
@@ -80,6 +80,7 @@ impl Report {
             "node: one thread spinning on core {}; client spinning on core {}",
             cores.node, cores.client
         );
+        let Sampling { rounds, samples } = sampling;
         Self { host, rounds, samples, placement, durability, backends: Vec::new() }
     }
 

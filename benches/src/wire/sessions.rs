@@ -13,7 +13,7 @@ use super::breakdown::gateway;
 use super::inside::{ECHOES_MAX, Run};
 use super::races::{RACE, Races};
 use super::report::Backend;
-use super::{Cores, Medium, Place, cores, in_lab};
+use super::{Cores, Medium, Place, Sampling, cores, in_lab};
 use crate::error::BenchError;
 use crate::harness::Common;
 use crate::harness::durability::Durability;
@@ -77,7 +77,8 @@ pub(crate) fn run(args: &Args) -> Result<Outcome, BenchError> {
     let Some(scratch) = &args.options.inside else { return in_lab() };
     let Args { options, sessions, rounds, samples, backend, device, cores, durability } =
         args.clone();
-    let each = (options.at_most(rounds, 3), options.at_most(samples, 300));
+    let sampling =
+        Sampling { rounds: options.at_most(rounds, 3), samples: options.at_most(samples, 300) };
     let most = options.at_most(u32::MAX, 1_000);
     let host = Host::probe(&[cores.node, cores.client])?;
     let place = Place::in_lab(&device, cores, durability);
@@ -93,7 +94,7 @@ pub(crate) fn run(args: &Args) -> Result<Outcome, BenchError> {
         let run = |kind: &str| {
             Run::new(&place, backend, sessions, scratch, &format!("{sessions}-{kind}"))
         };
-        let measured = run("figures")?.measure(each, &["--greedy"])?;
+        let measured = run("figures")?.measure(sampling, &["--greedy"])?;
         let steps = run("breakdown")?.breakdown()?;
         let cpu_ns_per_order = steps.as_ref().map(gateway);
         let times = Backend::new(backend.name(), None, &measured, steps);
@@ -109,9 +110,9 @@ pub(crate) fn run(args: &Args) -> Result<Outcome, BenchError> {
     if kernel {
         network::take_address()?;
     }
-    let json = json_of(&host, args, each, &all);
+    let json = json_of(&host, args, sampling, &all);
     let figures = all.iter().flat_map(|of| of.times.figures(of.sessions.to_string())).collect();
-    let outcome = Outcome::new(&host, json, table_of(args, each, &all), &figures);
+    let outcome = Outcome::new(&host, json, table_of(args, sampling, &all), &figures);
     let named = all.iter().flat_map(|of| of.times.distributions(of.sessions.to_string()));
     Ok(outcome.with(named.collect()))
 }
@@ -124,7 +125,8 @@ fn cpu_ratio(figures: &Measurement, first: &Measurement) -> Option<f64> {
     Some((ratio * 100.0).round() / 100.0)
 }
 
-fn json_of(host: &Host, args: &Args, (rounds, samples): (u32, u32), all: &[Measurement]) -> Value {
+fn json_of(host: &Host, args: &Args, sampling: Sampling, all: &[Measurement]) -> Value {
+    let Sampling { rounds, samples } = sampling;
     let mut object = Map::new();
     for figures in all {
         let mut entry = json!(figures.times);
@@ -145,14 +147,14 @@ fn json_of(host: &Host, args: &Args, (rounds, samples): (u32, u32), all: &[Measu
     Value::Object(object)
 }
 
-fn table_of(args: &Args, each: (u32, u32), all: &[Measurement]) -> String {
+fn table_of(args: &Args, sampling: Sampling, all: &[Measurement]) -> String {
     let mut lines = vec![format!(
         "{} over {}; durability {}; {} rounds of {}\n",
         args.backend.name(),
         args.device,
         args.durability,
-        each.0,
-        each.1
+        sampling.rounds,
+        sampling.samples
     )];
     lines.push(format!(
         "{:>8} {:>20} {:>20} {:>15} {:>20} {:>15} {:>9} {:>12} {:>6} {:>9}",

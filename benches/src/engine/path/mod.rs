@@ -70,6 +70,7 @@ pub(super) fn measure(rounds: u32, shorten: u32, core: usize) -> Result<PathTime
     let count = REQUESTS / shorten as usize;
     let workload = Workload::mixed(SEED, INSTRUMENTS, ORDERS_PER_BOOK, count);
     let requests = requests(&workload);
+    let (before, measured) = requests.split_at(workload.prefilled);
     let mut kernel = Kernel::default();
     let mut rounds_of_times = Vec::new();
     for _ in 0..rounds.max(ROUNDS_MIN) {
@@ -78,7 +79,7 @@ pub(super) fn measure(rounds: u32, shorten: u32, core: usize) -> Result<PathTime
         let mut node = Node::open(files.path(), &workload, &cable)?;
         // A thread of its own, so that those which prepare the logs stay on other cores.
         let (times, during) = thread::scope(|scope| {
-            let run = || run(&mut node, &cable, requests.split_at(workload.prefilled), core);
+            let run = || run(&mut node, &cable, before, measured, core);
             scope.spawn(run).join().expect("the node's thread does not panic")
         })?;
         kernel.page_faults += during.page_faults;
@@ -92,7 +93,8 @@ pub(super) fn measure(rounds: u32, shorten: u32, core: usize) -> Result<PathTime
 fn run(
     node: &mut Node,
     cable: &Cable,
-    (before, measured): (&[Request], &[Request]),
+    before: &[Request],
+    measured: &[Request],
     core: usize,
 ) -> Result<(Vec<u64>, Kernel), BenchError> {
     if !pin(core) {

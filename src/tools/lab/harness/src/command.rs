@@ -141,7 +141,7 @@ pub fn must_end((status, text): &(Option<i32>, String), code: i32, words: &str) 
 #[track_caller]
 pub fn exit_of(command: &mut Command) -> (Option<i32>, String) {
     let output = command.output();
-    let std::process::Output { status, stdout, stderr } =
+    let Output { status, stdout, stderr } =
         output.unwrap_or_else(|error| panic!("cannot start {command:?}: {error}"));
     (status.code(), String::from_utf8([stdout, stderr].concat()).unwrap())
 }
