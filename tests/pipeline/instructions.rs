@@ -72,7 +72,7 @@ fn trade() {
     let (stack, far) = stack(tcp(), 1_024);
     let mut path = Pipeline::open(stack, 16 << 20, "");
     let mut host = host(far, path.core.now);
-    let mut broker = Broker { connection: host.connect(40_001), host };
+    let mut broker = BrokerConnection { connection: host.connect(40_001), host };
     settle(&mut path, &mut broker);
     broker.send(&path, &path.login("ALFA01"));
     settle(&mut path, &mut broker);
@@ -100,19 +100,19 @@ fn trade() {
 }
 
 /// Runs cycles until the feed has left, and each side has the other's acknowledgments.
-fn settle(path: &mut Path, broker: &mut Broker) {
+fn settle(path: &mut Path, broker: &mut BrokerConnection) {
     for _ in 0..5 {
         broker.receive(path);
         cycle(path);
     }
 }
 
-struct Broker {
+struct BrokerConnection {
     host: ClientHost<MemoryDevice>,
     connection: ClientConnection,
 }
 
-impl Broker {
+impl BrokerConnection {
     fn send(&mut self, path: &Path, bytes: &[u8]) {
         assert_eq!(self.host.send(self.connection, bytes), bytes.len());
         self.host.poll(path.core.now);

@@ -9,14 +9,14 @@ use rialto_site::order;
 
 use super::error::Error;
 use super::report::Latency;
-use super::site::Site;
+use super::site::ApiVenue;
 use crate::harness::ouch::{bid, enter};
 
 /// Pause between two orders.
 const PAUSE: Duration = Duration::from_millis(5);
 
 /// Seeds a book with 20 bid and 20 ask levels.
-pub(super) fn fill_book(site: &Site, symbol: &str) -> Result<(), Error> {
+pub(super) fn fill_book(site: &ApiVenue, symbol: &str) -> Result<(), Error> {
     let mut session = site.log_in()?;
     for cents in 1..=20 {
         let (low, high) = (format!("24.{}", 100 - cents), format!("25.{cents:02}"));
@@ -28,7 +28,7 @@ pub(super) fn fill_book(site: &Site, symbol: &str) -> Result<(), Error> {
 
 /// Enters and cancels orders while `phase` runs, and measures the latency of each acceptance.
 pub(super) fn during<T>(
-    site: &Site,
+    site: &ApiVenue,
     symbol: &str,
     phase: impl FnOnce() -> Result<T, Error>,
 ) -> Result<(T, Latency), Error> {

@@ -21,7 +21,7 @@ use serde_json::{Value, json};
 
 use self::error::Error;
 use self::report::Report;
-use self::site::{BOOK, OTHER, Site};
+use self::site::{ApiVenue, BOOK, OTHER};
 use crate::error::BenchError;
 use crate::harness::Common;
 use crate::harness::durability::Durability;
@@ -115,7 +115,7 @@ fn figures(report: &Value) -> Figures {
 fn measure(args: &Args) -> Result<Report, Error> {
     raise_file_limit()?;
     let load = fs::read_to_string("/proc/loadavg")?;
-    let site = Site::start(args.durability)?;
+    let site = ApiVenue::start(args.durability)?;
     let seconds = args.options.at_most(args.seconds, 2);
     let mut counts: Vec<_> = args.clients.iter().map(|&n| args.options.at_most(n, 1_000)).collect();
     if args.options.quick {

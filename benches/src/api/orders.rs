@@ -10,7 +10,7 @@ use rialto_site::{connect, process};
 
 use super::error::Error;
 use super::report::{Latency, Orders};
-use super::site::{BOOK, Site};
+use super::site::{ApiVenue, BOOK};
 
 /// Each connection has one order in flight. An order is sent late only if all are busy, and that
 /// delay counts as its latency.
@@ -18,7 +18,7 @@ const CONNECTIONS: usize = 32;
 /// Delay between signing and the first order.
 const START: Duration = Duration::from_millis(100);
 
-pub(super) fn enter(site: &Site, rate: u32, seconds: u32) -> Result<Orders, Error> {
+pub(super) fn enter(site: &ApiVenue, rate: u32, seconds: u32) -> Result<Orders, Error> {
     let time = now();
     let count = rate as usize * seconds as usize;
     let requests: Vec<_> = (0..count).map(|number| signed(site, time, number)).collect();
@@ -57,7 +57,7 @@ pub(super) fn enter(site: &Site, rate: u32, seconds: u32) -> Result<Orders, Erro
 }
 
 /// A signed request for a passive order.
-fn signed(site: &Site, time: u64, number: usize) -> Vec<u8> {
+fn signed(site: &ApiVenue, time: u64, number: usize) -> Vec<u8> {
     let cents = number % 100;
     let body = format!(
         "{{\"symbol\":\"{BOOK}\",\"side\":\"BUY\",\"quantity\":\"1\",\"price\":\"23.{cents:02}\",\

@@ -18,7 +18,7 @@ pub(super) const BOOK: &str = "ACME";
 pub(super) const OTHER: &str = "GLOBX";
 
 #[derive(Debug)]
-pub(super) struct Site {
+pub(super) struct ApiVenue {
     /// The process of the API server.
     pub(super) api: u32,
     /// A caller whose API key may trade.
@@ -29,7 +29,7 @@ pub(super) struct Site {
     _folder: Scratch,
 }
 
-impl Site {
+impl ApiVenue {
     pub(super) fn start(durability: Durability) -> io::Result<Self> {
         let (folder, plan) = small_venue(Program::Api, "", durability)?;
         let limits = "api = { rate = 0, connections_max = 20000, connections_each = 20000 }";

@@ -16,7 +16,7 @@ use tokio_tungstenite::{WebSocketStream, client_async};
 
 use super::error::Error;
 use super::report::{FanOut, Latency};
-use super::site::{BOOK, Site};
+use super::site::{ApiVenue, BOOK};
 
 /// Connections that are opened concurrently.
 const CONNECT_BATCH: usize = 100;
@@ -29,7 +29,7 @@ const MEASURE: u8 = 1;
 const END: u8 = 2;
 
 /// Connects `clients` subscribers and measures the latency of their updates for `time`.
-pub(super) fn measure(site: &Site, clients: usize, time: Duration) -> Result<FanOut, Error> {
+pub(super) fn measure(site: &ApiVenue, clients: usize, time: Duration) -> Result<FanOut, Error> {
     let runtime = Builder::new_multi_thread().enable_all().build()?;
     runtime.block_on(async {
         let before = process::memory(site.api)?;

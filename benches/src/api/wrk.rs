@@ -7,7 +7,7 @@ use rialto_site::process;
 
 use super::error::Error;
 use super::report::Reads;
-use super::site::Site;
+use super::site::ApiVenue;
 
 /// Concurrent connections.
 const CONNECTIONS: &str = "32";
@@ -17,7 +17,7 @@ pub(super) fn is_missing() -> bool {
     tried.is_err_and(|error| error.kind() == io::ErrorKind::NotFound)
 }
 
-pub(super) fn read(site: &Site, path: &str, seconds: u32) -> Result<Reads, Error> {
+pub(super) fn read(site: &ApiVenue, path: &str, seconds: u32) -> Result<Reads, Error> {
     let before = process::cpu_ns(site.api);
     let mut wrk = Command::new("wrk");
     wrk.args(["--threads", "1", "--connections", CONNECTIONS]);

@@ -17,13 +17,13 @@ const BURST: u32 = 16;
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// A broker whose orders do not trade and end at once.
-pub(super) struct Broker {
+pub(super) struct ImmediateOrderSession {
     client: SessionClient,
     sent: u32,
     accepted: u32,
 }
 
-impl Broker {
+impl ImmediateOrderSession {
     pub(super) fn log_in(address: SocketAddrV4, login: Credentials) -> Result<Self, BenchError> {
         let client =
             SessionClient::login(address.into(), login, SessionId::BLANK, 1, ANSWER_TIMEOUT)?;

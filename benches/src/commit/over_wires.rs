@@ -11,7 +11,7 @@ use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 
-use super::broker::Broker;
+use super::broker::ImmediateOrderSession;
 use super::cost::{Calls, cpu_ns};
 use super::setup::{BATCH, Exchange, SESSIONS, Setup};
 use super::{echo, sustained};
@@ -164,7 +164,8 @@ fn round(exchange: &Exchange, effort: Effort, dir: &Path) -> Result<Round, Bench
     let orders = rate * TIME.as_secs() / u64::from(shorten);
     let open_loop = trade(Load::Open { rate, orders, batch: BATCH, behind_max: None })?;
     let echoes = echo::round_trips(exchange.address, singles)?;
-    let mut broker = Broker::log_in(exchange.address, exchange.login(SESSIONS + 1)?)?;
+    let mut broker =
+        ImmediateOrderSession::log_in(exchange.address, exchange.login(SESSIONS + 1)?)?;
     let latencies = broker.one_at_a_time(singles)?;
     let per_second = broker.many(RATE_ORDERS / shorten)?;
     let count = |orders: &mut dyn FnMut() -> Result<u64, BenchError>| {

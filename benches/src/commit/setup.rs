@@ -8,7 +8,7 @@ use std::process::Command;
 use rialto::client::Credentials;
 use rialto::config::secrets::PortSecrets;
 use rialto_lab::network::cluster::{Cluster, Program};
-use rialto_lab::network::site::{self, BackendArg, Directories, Site, TransportArg};
+use rialto_lab::network::site::{self, BackendArg, Directories, NodeDirectories, TransportArg};
 use rialto_lab::{LabError, network};
 use rialto_site::NodeConfig;
 use serde::{Deserialize, Serialize};
@@ -158,7 +158,7 @@ impl Exchange {
         all
     }
 
-    pub(super) fn sites(&self) -> &[Site] {
+    pub(super) fn sites(&self) -> &[NodeDirectories] {
         &self.cluster.sites
     }
 

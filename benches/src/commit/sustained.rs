@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use rialto::sys::log_memory::segment_path;
 use rialto_lab::network::nodes::INSIDE;
-use rialto_lab::network::site::Site;
+use rialto_lab::network::site::NodeDirectories;
 use rialto_local::children::Children;
 use rialto_local::program;
 use serde::{Deserialize, Serialize};
@@ -99,13 +99,14 @@ pub(super) fn step(
 
 /// Runs `work`, and meanwhile removes segments that all nodes have long passed: a minute of three
 /// nodes' logs is tens of gigabytes.
-fn pruning<R>(sites: &[Site], work: impl FnOnce() -> R) -> R {
+fn pruning<R>(sites: &[NodeDirectories], work: impl FnOnce() -> R) -> R {
     let (working, ended) = channel::<()>();
     let prune = move || {
         let mut oldest = [("commands", 0), ("events", 0)];
         while ended.recv_timeout(PRUNE_INTERVAL) == Err(RecvTimeoutError::Timeout) {
             for (log, number) in &mut oldest {
-                let path = |site: &Site, number| segment_path(&site.logs().join(*log), number);
+                let path =
+                    |site: &NodeDirectories, number| segment_path(&site.logs().join(*log), number);
                 while sites.iter().all(|site| path(site, *number + SEGMENTS_KEPT).exists()) {
                     for site in sites {
                         // A segment that stays only takes space.

@@ -65,7 +65,7 @@ const READ_BYTES: usize = 64 * 1024;
 
 /// Sessions that are logged in.
 pub(crate) struct Brokers<W> {
-    all: Vec<Broker<W>>,
+    all: Vec<PacedSession<W>>,
     /// The broker of the next segment of an open loop.
     turn: usize,
 }
@@ -77,8 +77,8 @@ impl<W: Wire> Brokers<W> {
         connect: &mut impl FnMut(Option<u16>) -> Result<W, BenchError>,
     ) -> Result<Self, BenchError> {
         let sides = logins.into_iter().zip([Side::Buy, Side::Sell].into_iter().cycle());
-        let all =
-            sides.map(|(login, side)| Ok(Broker::new(login_when_open(connect, login)?, side)));
+        let all = sides
+            .map(|(login, side)| Ok(PacedSession::new(login_when_open(connect, login)?, side)));
         Ok(Self { all: all.collect::<Result<_, BenchError>>()?, turn: 0 })
     }
 
@@ -160,14 +160,14 @@ impl<W: Wire> Brokers<W> {
     }
 
     /// The broker with the oldest unanswered order, or else any.
-    fn longest_waiting(&self) -> &Broker<W> {
-        let oldest = |broker: &&Broker<W>| broker.due.front().copied().unwrap_or(u64::MAX);
+    fn longest_waiting(&self) -> &PacedSession<W> {
+        let oldest = |broker: &&PacedSession<W>| broker.due.front().copied().unwrap_or(u64::MAX);
         self.all.iter().min_by_key(oldest).expect("at least one session")
     }
 }
 
 /// A broker's session.
-struct Broker<W> {
+struct PacedSession<W> {
     wire: W,
     unsent: Vec<u8>,
     received: Vec<u8>,
@@ -178,7 +178,7 @@ struct Broker<W> {
     side: Side,
 }
 
-impl<W: Wire> Broker<W> {
+impl<W: Wire> PacedSession<W> {
     fn new(Session { wire, received, .. }: Session<W>, side: Side) -> Self {
         Self { wire, unsent: Vec::new(), received, due: VecDeque::new(), last: 0, side }
     }

@@ -10,7 +10,7 @@ use rialto::types::{FRAME_COMMANDS_MAX, Nanos, Side};
 use rialto::wire::soup::CLIENT_HEARTBEAT;
 use rialto_site::Random;
 
-use self::world::{Broker, World};
+use self::world::{BrokerHost, World};
 
 /// The bound that the manual states.
 const UNANSWERED_MAX: u64 = 2_048;
@@ -42,7 +42,7 @@ impl World {
         for broker in &mut self.brokers {
             broker.reads = true;
         }
-        let is_done = |it: &Broker| it.connection.is_none() || it.answered == it.entered;
+        let is_done = |it: &BrokerHost| it.connection.is_none() || it.answered == it.entered;
         self.steps(200);
         self.until(|world| world.brokers.iter().all(is_done));
         let logged = self.logged();

@@ -23,7 +23,7 @@ use crate::uncounted::Uncounted;
 /// The last byte of the first broker's address.
 const FIRST_HOST: u8 = 2;
 
-pub(super) struct Broker {
+pub(super) struct BrokerHost {
     address: Ipv4Addr,
     /// The switch delivers only frames to this address.
     mac: MacAddress,
@@ -41,7 +41,7 @@ pub(super) struct Broker {
     pub(super) announced: u32,
 }
 
-impl Broker {
+impl BrokerHost {
     /// Queues an order whose number no other broker has. Buys rest, and sales trade with them.
     pub(super) fn enters(&mut self, side: Side) {
         self.entered += 1;
@@ -60,7 +60,7 @@ pub(super) struct World {
     ports: Vec<(MemoryDevice, Nanos)>,
     /// A gateway that has no duty cycles.
     pub(super) hung: Option<usize>,
-    pub(super) brokers: Vec<Broker>,
+    pub(super) brokers: Vec<BrokerHost>,
     /// Frames in the switch, to the brokers and then to each port, by time and a running number.
     queues: Vec<BTreeMap<(Nanos, usize), Vec<u8>>>,
     frames: usize,
@@ -90,7 +90,7 @@ impl World {
             let mut host = ClientHost::new(end, network, OURS, pipeline.core.now);
             let connection = (at >= over_ufo).then(|| host.connect(40_000));
             let login = pipeline.login(&port_name(at.into()));
-            Broker {
+            BrokerHost {
                 address,
                 mac: MacAddress([2, 1, 0, 0, 0, at]),
                 host,

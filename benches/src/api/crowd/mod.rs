@@ -19,7 +19,7 @@ use serde::Serialize;
 use tokio::runtime::Builder;
 
 use self::customers::Seen;
-use self::site::{BUSY, Site};
+use self::site::{BUSY, CrowdVenue};
 use super::error::Error;
 use super::report::Latency;
 use crate::harness::durability::Durability;
@@ -56,7 +56,7 @@ struct Phase {
 
 struct Crowd {
     count: u32,
-    site: Site,
+    site: CrowdVenue,
     trader: Caller,
     seen: Arc<Mutex<Seen>>,
     phases: Vec<Phase>,
@@ -69,7 +69,7 @@ pub(super) fn measure(count: u32, seconds: u32, durability: Durability) -> Resul
         let why = format!("a process may open {files} files, and this crowd needs {needed}");
         return Err(io::Error::other(why + "; raise ulimit -Hn, or lower --crowd").into());
     }
-    let site = Site::start(count, durability)?;
+    let site = CrowdVenue::start(count, durability)?;
     let trader = site.venue.caller(&["--account=1001", "--scope=trade"])?;
     trader.await_trading()?;
     let threads = thread::available_parallelism()?.get().div_ceil(2);
@@ -124,7 +124,7 @@ impl Crowd {
         &mut self,
         name: &'static str,
         served: impl Fn(&Seen) -> u32,
-        cause: impl FnOnce(&mut Site) -> io::Result<()> + Send,
+        cause: impl FnOnce(&mut CrowdVenue) -> io::Result<()> + Send,
     ) -> io::Result<()> {
         let Self { count, site, trader, seen, phases } = self;
         thread::sleep(REST);

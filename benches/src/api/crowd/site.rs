@@ -22,7 +22,7 @@ const FIRST_ACCOUNT: u32 = 10_000;
 /// The share that everybody watches.
 pub(super) const BUSY: &str = "ACME";
 
-pub(super) struct Site {
+pub(super) struct CrowdVenue {
     pub(super) customers: Vec<Caller>,
     /// The last `UserRefNum` of any port.
     number: u32,
@@ -49,7 +49,7 @@ fn market(size: u32) -> Result<String, std::fmt::Error> {
     Ok(text)
 }
 
-impl Site {
+impl CrowdVenue {
     pub(super) fn start(size: u32, durability: Durability) -> io::Result<Self> {
         let ports = market(size).map_err(io::Error::other)?;
         let (folder, plan) = small_venue(Program::Api, &ports, durability)?;

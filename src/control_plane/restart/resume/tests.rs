@@ -16,14 +16,14 @@ const SEED: IndexSeed = IndexSeed::new([7; IndexSeed::BYTES]);
 const FRAMES: u64 = 40;
 
 /// Two logs and their snapshots.
-struct Site {
+struct LogsWithEngine {
     directory: tempfile::TempDir,
     commands: Writer,
     events: Writer,
     engine: Engine,
 }
 
-impl Site {
+impl LogsWithEngine {
     fn new() -> Self {
         let directory = tempfile::tempdir_in("/dev/shm").unwrap();
         let open = |kind, of| {
@@ -110,7 +110,7 @@ fn flip(path: &Path, at: usize) {
 
 #[test]
 fn a_restart_begins_with_the_newest_snapshot() {
-    let mut site = Site::new();
+    let mut site = LogsWithEngine::new();
     site.fill(FRAMES, &[], 1);
     assert_eq!(site.restart(), 0);
     site.fill(2 * FRAMES, &[50, 60, 70], 1);
@@ -121,7 +121,7 @@ fn a_restart_begins_with_the_newest_snapshot() {
 
 #[test]
 fn damaged_snapshots_are_skipped_up_to_the_whole_log() {
-    let mut site = Site::new();
+    let mut site = LogsWithEngine::new();
     site.fill(FRAMES, &[10, 20], 1);
     let [newest, older] = site.files();
     let whole = fs::read(&newest).unwrap();
@@ -136,7 +136,7 @@ fn damaged_snapshots_are_skipped_up_to_the_whole_log() {
 
 #[test]
 fn a_snapshot_of_another_log_is_skipped() {
-    let (mut site, mut other) = (Site::new(), Site::new());
+    let (mut site, mut other) = (LogsWithEngine::new(), LogsWithEngine::new());
     site.fill(FRAMES, &[10, 20], 1);
     other.fill(FRAMES, &[15, 30], 2);
     for file in other.files() {
@@ -148,7 +148,7 @@ fn a_snapshot_of_another_log_is_skipped() {
 
 #[test]
 fn a_snapshot_with_removed_commands_is_skipped() {
-    let (mut site, mut longer) = (Site::new(), Site::new());
+    let (mut site, mut longer) = (LogsWithEngine::new(), LogsWithEngine::new());
     site.fill(FRAMES, &[10, 20], 1);
     longer.fill(FRAMES + 5, &[20, FRAMES + 5], 1);
     for file in longer.files() {
@@ -160,7 +160,7 @@ fn a_snapshot_with_removed_commands_is_skipped() {
 
 #[test]
 fn a_snapshot_without_its_events_is_unusable() {
-    let mut site = Site::new();
+    let mut site = LogsWithEngine::new();
     site.fill(FRAMES, &[10, 20], 1);
     let events = site.directory.path().join("gone");
     let blank = Writer::open(&events, Options::new(LogKind::Events, SEGMENT_BYTES)).unwrap().0;
@@ -172,7 +172,7 @@ fn a_snapshot_without_its_events_is_unusable() {
 
 #[test]
 fn no_engine_is_made_for_limits_that_only_the_configuration_has() {
-    let mut site = Site::new();
+    let mut site = LogsWithEngine::new();
     site.fill(FRAMES, &[10], 1);
     let expected = Capacity { balances: 77, ..Capacity::SMALL }.limits(SEGMENT_BYTES);
     let restart = Restart::begin(&site.snapshots(), (&limits(), SEED)).unwrap();

@@ -11,14 +11,14 @@ use sha2::{Digest as _, Sha256};
 use super::*;
 
 /// Two logs of some frames each.
-struct Site {
+struct FilledLogs {
     directory: tempfile::TempDir,
     readers: [Reader; 2],
     /// Position of each frame, and the chain hash after it; equal in both logs.
     frames: Vec<(u64, u64)>,
 }
 
-impl Site {
+impl FilledLogs {
     fn new() -> Self {
         let directory = tempfile::tempdir_in("/dev/shm").unwrap();
         let mut frames = Vec::new();
@@ -80,7 +80,7 @@ impl Site {
 
 #[test]
 fn the_newest_archive_tells_how_far_the_logs_are_archived() {
-    let mut site = Site::new();
+    let mut site = FilledLogs::new();
     assert_eq!(site.sealed(), Ok(None));
     site.archives("2611230001", &site.manifest(2));
     site.archives("2611220001", &site.manifest(1));
@@ -93,7 +93,7 @@ fn the_newest_archive_tells_how_far_the_logs_are_archived() {
 
 #[test]
 fn a_damaged_archive_and_one_of_another_log_are_refused() {
-    let mut site = Site::new();
+    let mut site = FilledLogs::new();
     let manifest = site.manifest(2);
     site.archives(
         "2611230001",
@@ -117,7 +117,7 @@ fn a_damaged_archive_and_one_of_another_log_are_refused() {
 
 #[test]
 fn the_reporter_tells_how_far_its_database_has_the_logs() {
-    let mut site = Site::new();
+    let mut site = FilledLogs::new();
     let (start, hash) = site.frames[2];
     let mut told = |text: &str| {
         let path = site.directory.path().join(REPORTED_FILE);

@@ -130,7 +130,7 @@ pub fn run(args: &Args) -> Result<(), BrokerError> {
         session => Some(session?),
     };
     let Some(session) = session else { return Ok(()) };
-    let mut broker = Broker::new(session, trader);
+    let mut broker = TradingSession::new(session, trader);
     let mut outcome = if args.returns { broker.quote(args) } else { Ok(()) };
     say(READY)?;
     while outcome.is_ok() && !told.go.load(Ordering::Relaxed) && !told.stop.load(Ordering::Relaxed)
@@ -158,7 +158,7 @@ fn credentials(args: &Args) -> Result<Credentials, BrokerError> {
     known.ok_or_else(|| BrokerError::NoSecret { path: args.trading.secrets.clone(), port })
 }
 
-struct Broker {
+struct TradingSession {
     session: SessionClient,
     desk: Desk,
     /// The counts since the last report.
@@ -168,7 +168,7 @@ struct Broker {
     next_report: Duration,
 }
 
-impl Broker {
+impl TradingSession {
     fn new(session: SessionClient, trader: Trader) -> Self {
         Self {
             session,

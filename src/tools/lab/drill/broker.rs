@@ -41,7 +41,7 @@ const TICK: u64 = 100;
 
 /// A broker: its credentials and its orders.
 #[derive(Clone)]
-pub(crate) struct Broker {
+pub(crate) struct BrokerPlan {
     credentials: Credentials,
     /// Orders a second.
     rate: u32,
@@ -69,7 +69,7 @@ struct State {
     traded: Traded,
 }
 
-impl Broker {
+impl BrokerPlan {
     /// The broker with this `number`, from 0, of `brokers`. Each odd broker sells to the one before
     /// it.
     pub(crate) fn new(
@@ -207,7 +207,7 @@ impl State {
 }
 
 /// Reads all messages of a broker's day, and returns how often each of its orders was accepted.
-pub(crate) fn heard_of(broker: &Broker) -> Result<BTreeMap<u32, u32>, LabError> {
+pub(crate) fn heard_of(broker: &BrokerPlan) -> Result<BTreeMap<u32, u32>, LabError> {
     let state = State::new();
     let given_up = Instant::now() + END_MAX;
     // On a busy machine one more election can end this connection too.

@@ -15,7 +15,7 @@ use rialto_local::children::Said;
 
 use super::Args;
 use super::aeron_feed::{self, AeronSubscriber};
-use super::broker::{Broker, Traded, heard_of};
+use super::broker::{BrokerPlan, Traded, heard_of};
 use super::fault::Fault;
 use super::outcome::Outcome;
 use crate::network::cluster::{Cluster, SOON, slow};
@@ -74,8 +74,8 @@ impl Drill {
         let (back, backs) = channel();
         let heard_all = Arc::new(AtomicBool::new(false));
         let feed = follow_feed(Arc::clone(&heard_all))?;
-        let brokers: Vec<Broker> = (0..args.brokers)
-            .map(|number| Broker::new(number, args.brokers, args.rate, &secrets))
+        let brokers: Vec<BrokerPlan> = (0..args.brokers)
+            .map(|number| BrokerPlan::new(number, args.brokers, args.rate, &secrets))
             .collect::<Result<_, _>>()?;
         let trading: Vec<JoinHandle<Traded>> = brokers
             .iter()

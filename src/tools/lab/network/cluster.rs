@@ -9,7 +9,7 @@ use rialto_local::children::{Children, ProcessId};
 use rialto_local::program::rialto_path;
 
 use super::nodes::program_on;
-use super::site::{self, Directories, Setup, Site};
+use super::site::{self, Directories, NodeDirectories, Setup};
 use crate::LabError;
 
 /// Time limit for every event that a command waits for.
@@ -32,7 +32,7 @@ pub struct Cluster {
     program: Program,
     pub(crate) children: Children,
     /// The directories of each node.
-    pub sites: Vec<Site>,
+    pub sites: Vec<NodeDirectories>,
     /// The process of each node, and the number of its starts.
     pub(crate) running: Vec<(ProcessId, u32)>,
 }
@@ -63,7 +63,8 @@ impl Cluster {
     ) -> Result<Self, LabError> {
         let dir = directories.files;
         load_or_create_cluster_key(&site::cluster_key(dir))?;
-        let sites: Vec<_> = (1..=setup.nodes).map(|host| Site::new(directories, host)).collect();
+        let sites: Vec<_> =
+            (1..=setup.nodes).map(|host| NodeDirectories::new(directories, host)).collect();
         for site in &sites {
             fs::write(site.config(), adapt(site.config_text(setup)))?;
         }

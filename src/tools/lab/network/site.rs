@@ -102,7 +102,7 @@ pub struct Directories<'a> {
 
 /// The directories of one node.
 #[derive(Debug)]
-pub struct Site {
+pub struct NodeDirectories {
     pub(crate) host: u32,
     dir: PathBuf,
     logs: PathBuf,
@@ -124,7 +124,7 @@ pub fn secrets(dir: &Path) -> PathBuf {
     dir.join("secrets")
 }
 
-impl Site {
+impl NodeDirectories {
     pub(crate) fn new(directories: Directories<'_>, host: u32) -> Self {
         Self {
             host,

@@ -35,7 +35,7 @@ pub struct Parts {
     /// The address of the node's order entry.
     pub order_entry: SocketAddrV4,
     /// The brokers.
-    pub brokers: Vec<Broker>,
+    pub brokers: Vec<BrokerLogin>,
     /// The subscriber.
     pub subscriber: Subscriber,
     /// Whether the loop has a core of its own. Otherwise it sleeps while it has no work.
@@ -44,7 +44,7 @@ pub struct Parts {
 
 /// A broker before its login.
 #[derive(Debug)]
-pub struct Broker {
+pub struct BrokerLogin {
     /// Its port and secret.
     pub credentials: Credentials,
     /// Its trading.

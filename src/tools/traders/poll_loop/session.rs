@@ -8,7 +8,7 @@ use rialto_protocol::types::SessionId;
 use rialto_protocol::wire::ouch::{CANCEL_BYTES_MAX, ENTER_BYTES_MAX, Options, Outbound};
 use rialto_protocol::wire::soup::{self, LoginRequest, Packet};
 
-use super::{Broker, Error, Host};
+use super::{BrokerLogin, Error, Host};
 use crate::{Desk, Entry, NewOrder, Tally};
 
 #[derive(Debug)]
@@ -27,7 +27,7 @@ const READ_BYTES: usize = 512;
 
 impl Session {
     /// A session whose login request leaves with the first flush after the connection is open.
-    pub(super) fn new(connection: ClientConnection, broker: Broker) -> Self {
+    pub(super) fn new(connection: ClientConnection, broker: BrokerLogin) -> Self {
         let Credentials { name, secret } = broker.credentials;
         let login = LoginRequest {
             name,

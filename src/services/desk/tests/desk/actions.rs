@@ -7,10 +7,10 @@ use rialto_reports::Question;
 use rialto_site::{eventually, wait_for};
 use serde_json::json;
 
-use crate::site::Site;
+use crate::site::StaffedVenue;
 
 /// Both brokers trade 10 ACME at 25.00. Returns the match number.
-pub(crate) fn trade(site: &Site) -> String {
+pub(crate) fn trade(site: &StaffedVenue) -> String {
     let [mut seller, mut buyer] = ["BETA01", "ALFA01"].map(|port| site.venue.broker(port));
     seller.offers(10, "ACME", "25.00");
     buyer.bids(10, "ACME", "25.00");
@@ -22,7 +22,7 @@ pub(crate) fn trade(site: &Site) -> String {
 
 #[test]
 fn a_trade_is_corrected_and_busted_by_two_people() {
-    let site = Site::new();
+    let site = StaffedVenue::new();
     let number = trade(&site);
     let before = site.cash(2001);
     let told = site.say("Ann", &["correct", &number, "24.00", "--code", "consent"]).unwrap();
@@ -41,7 +41,7 @@ fn a_trade_is_corrected_and_busted_by_two_people() {
 
 #[test]
 fn each_suspension_is_lifted_only_by_its_cause_and_compliance_stops_withdrawals() {
-    let site = Site::new();
+    let site = StaffedVenue::new();
     let causes = || {
         let defined = site.operator().defined().unwrap();
         defined.account(AccountId(2001)).unwrap().causes().to_string()
@@ -66,7 +66,7 @@ fn each_suspension_is_lifted_only_by_its_cause_and_compliance_stops_withdrawals(
 
 #[test]
 fn operations_and_supervision_change_the_market_at_once() {
-    let site = Site::new();
+    let site = StaffedVenue::new();
     site.done("Cy", &["halt", "--symbol", "ACME", "--code", "T1"]);
     site.done("Cy", &["phase", "closed", "--symbol", "GLOBX"]);
     site.done("Cy", &["resume", "--symbol", "ACME"]);

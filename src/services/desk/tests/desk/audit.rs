@@ -6,10 +6,10 @@ use rialto_site::Caller;
 use rusqlite::Connection;
 
 use crate::people::{applications, apply};
-use crate::site::Site;
+use crate::site::StaffedVenue;
 
 /// Person and text of the rows with this event.
-pub(crate) fn rows(site: &Site, event: &str) -> Vec<String> {
+pub(crate) fn rows(site: &StaffedVenue, event: &str) -> Vec<String> {
     let audit = site.say("Ann", &["audit"]).unwrap();
     let rows = audit["rows"].as_array().unwrap().iter().filter(|row| row["event"] == event);
     rows.map(|row| ["person", "text"].map(|it| row[it].as_str().unwrap()).join(": ")).collect()
@@ -26,7 +26,7 @@ const READ: &str = "BEGIN; SELECT COUNT(*) FROM sqlite_schema";
 
 #[test]
 fn reads_of_personal_data_and_refusals_are_recorded_within_bounds() {
-    let site = Site::new();
+    let site = StaffedVenue::new();
     let ada = apply(&site, "Ada");
     site.audit(1);
     let stranger = Caller::new(site.venue.address(1, Endpoint::Desk), None);
@@ -53,7 +53,7 @@ fn reads_of_personal_data_and_refusals_are_recorded_within_bounds() {
 
 #[test]
 fn programs_with_the_databases_open_do_not_block_the_kill_switch() {
-    let site = Site::new();
+    let site = StaffedVenue::new();
     let ada = apply(&site, "Ada");
     let _readers = [site.path("desk/desk.db"), applications(&site)].map(|it| holding(&it, READ));
     site.done("Ann", &["admit", &ada, "--account", "1017", "--firm", "ALFA"]);

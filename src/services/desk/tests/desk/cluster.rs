@@ -8,11 +8,11 @@ use rialto_site::{eventually, signal};
 use serde_json::{Value, json};
 
 use crate::notes::{announce, command_of};
-use crate::site::{ADMINS, Site, deposit, plan};
+use crate::site::{ADMINS, StaffedVenue, deposit, plan};
 
 #[test]
 fn staff_proposals_audit_and_blocklist_outlive_the_leaders_host() {
-    let mut site = Site::start(&plan(3));
+    let mut site = StaffedVenue::start(&plan(3));
     let [ann, bob] = ADMINS;
     site.hire((2, "Cy"), &["treasury"]);
     let anns = site.proposed((3, ann), &deposit("1"));
@@ -49,7 +49,7 @@ fn staff_proposals_audit_and_blocklist_outlive_the_leaders_host() {
 
 #[test]
 fn a_failover_in_the_middle_of_approved_actions_pays_each_once() {
-    let mut site = Site::start(&plan(3));
+    let mut site = StaffedVenue::start(&plan(3));
     let [paid, unsent] =
         ["1", "2"].map(|reference| site.say(ADMINS[0], &deposit(reference)).unwrap());
 

@@ -14,11 +14,11 @@ use rialto_site::{eventually, keep_users_deadlines, must_say, process, signal};
 use serde_json::{Value, json};
 
 use crate::notes::{self, announce, command_of};
-use crate::site::{Site, deposit, outcome};
+use crate::site::{StaffedVenue, deposit, outcome};
 
 #[test]
 fn a_desk_that_was_killed_between_approval_and_answer_deposits_once() {
-    let site = Site::new();
+    let site = StaffedVenue::new();
     for (reference, was_executed) in [(1_u64, false), (2, true)] {
         let proposed = site.say("Ann", &deposit(&reference.to_string())).unwrap();
         let number = proposed["number"].to_string();
@@ -42,7 +42,7 @@ fn a_desk_that_was_killed_between_approval_and_answer_deposits_once() {
 
 #[test]
 fn a_number_that_another_program_overtook_is_replaced() {
-    let site = Site::new();
+    let site = StaffedVenue::new();
     let ahead = real_time().0 / 1_000 + 60_000_000;
     let update = AccountUpdate::of_suspension(Suspension::Compliance(AccountId(2001)), true);
     let update = Prepared::new(String::new(), &update);
@@ -58,7 +58,7 @@ fn a_number_that_another_program_overtook_is_replaced() {
 #[test]
 fn nothing_is_prepared_from_a_log_that_stands_still() {
     keep_users_deadlines();
-    let site = Site::new();
+    let site = StaffedVenue::new();
     site.audit(1);
     let mut logs = LogTail::open(&site.venue.logs(1)).unwrap().unwrap();
     process::suspend(site.venue.id(1));
@@ -74,7 +74,7 @@ fn nothing_is_prepared_from_a_log_that_stands_still() {
 }
 
 /// Commits a copy of a proposal under a new number, approved and not yet sent.
-fn approve_copy(site: &Site, proposal: &Value, number: u64) {
+fn approve_copy(site: &StaffedVenue, proposal: &Value, number: u64) {
     let mut proposed = notes::row(number, "proposed", "Cy");
     proposed["data"] = json!(proposal.to_string());
     notes::commit(site, 1, 0, &[proposed, notes::row(number, "approved", "Cy")]);
@@ -82,7 +82,7 @@ fn approve_copy(site: &Site, proposal: &Value, number: u64) {
 
 #[test]
 fn a_halt_that_was_not_sent_can_be_withdrawn_and_expires_with_its_day() {
-    let site = Site::new();
+    let site = StaffedVenue::new();
     site.done("Cy", &["halt", "--symbol", "ACME"]);
     site.done("Cy", &["resume", "--symbol", "ACME"]);
     let rows = notes::rows_of(&site, 1);

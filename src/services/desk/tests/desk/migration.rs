@@ -9,10 +9,10 @@ use rialto_site::must_say;
 use rusqlite::Connection;
 
 use crate::audit::rows;
-use crate::site::{ADMINS, Site, outcome, plan};
+use crate::site::{ADMINS, StaffedVenue, outcome, plan};
 
 /// Copies the release's staff file and audit log, and returns their paths.
-fn released_files(site: &Site) -> [String; 2] {
+fn released_files(site: &StaffedVenue) -> [String; 2] {
     let released = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/released");
     ["staff.toml", "desk.db"].map(|name| {
         let copy = site.venue.directory(1).join(format!("old-{name}"));
@@ -24,7 +24,7 @@ fn released_files(site: &Site) -> [String; 2] {
 
 #[test]
 fn the_files_of_a_released_desk_open_whole() {
-    let site = Site::new();
+    let site = StaffedVenue::new();
     let [staff, journal] = released_files(&site);
     site.operate(1, &["migrate", "--staff", &staff, "--journal", &journal]);
 
@@ -45,7 +45,7 @@ fn the_files_of_a_released_desk_open_whole() {
 
 #[test]
 fn staff_actions_and_the_cause_of_a_suspension_are_imported_once() {
-    let site = Site::start(&plan(1));
+    let site = StaffedVenue::start(&plan(1));
     let [staff, journal] = released_files(&site);
     // As if the open deposit had been proposed just now.
     let now = "DROP TRIGGER audit_is_not_changed; \

@@ -7,7 +7,7 @@ use rialto_protocol::types::Line;
 use rialto_text::hex;
 use serde_json::{Value, json};
 
-use crate::site::Site;
+use crate::site::StaffedVenue;
 
 /// A row of an action, made at this moment.
 pub(crate) fn row(number: u64, event: &str, person: &str) -> Value {
@@ -18,14 +18,14 @@ pub(crate) fn row(number: u64, event: &str, person: &str) -> Value {
 }
 
 /// The rows that the audit on host 1 has for an action.
-pub(crate) fn rows_of(site: &Site, number: u64) -> Vec<Value> {
+pub(crate) fn rows_of(site: &StaffedVenue, number: u64) -> Vec<Value> {
     let audit = site.audit(1);
     let rows = audit["rows"].as_array().unwrap().iter();
     rows.filter(|row| row["action"] == number).cloned().collect()
 }
 
 /// Commits rows of an action that has `after` rows already.
-pub(crate) fn commit(site: &Site, host: u32, after: usize, rows: &[Value]) {
+pub(crate) fn commit(site: &StaffedVenue, host: u32, after: usize, rows: &[Value]) {
     let batch = json!({"after": after, "entries": rows}).to_string();
     let part = json!({"batch": real_time().0, "offset": 0, "is_last": true, "json": batch});
     site.writer(host).write(&Write::note(Table::AUDIT, "", &part)).unwrap();
@@ -33,7 +33,7 @@ pub(crate) fn commit(site: &Site, host: u32, after: usize, rows: &[Value]) {
 
 /// Commits what a desk does between the approval of a proposed action and the sending of its
 /// command.
-pub(crate) fn announce(site: &Site, host: u32, action: &Value, request: u64) {
+pub(crate) fn announce(site: &StaffedVenue, host: u32, action: &Value, request: u64) {
     let number = action["number"].as_u64().unwrap();
     let approved = row(number, "approved", "admin2");
     let mut sent = row(number, "sent", "desk");

@@ -11,10 +11,10 @@ use rialto_site::{eventually, must_say};
 use serde_json::Value;
 
 use crate::people::apply;
-use crate::site::{ADMINS, Site, plan};
+use crate::site::{ADMINS, StaffedVenue, plan};
 
 /// A host's logs as they are, and all values in them as the cluster key decrypts them.
-pub(crate) fn logged(site: &Site, host: u32) -> (String, String) {
+pub(crate) fn logged(site: &StaffedVenue, host: u32) -> (String, String) {
     let (mut raw, mut opened) = (Vec::new(), String::new());
     let mut registry = Registry::new(site.grant(host));
     for name in ["commands", "events"] {
@@ -33,7 +33,7 @@ pub(crate) fn logged(site: &Site, host: u32) -> (String, String) {
 
 #[test]
 fn the_log_has_no_usable_secret_and_nothing_about_an_applicant() {
-    let site = Site::start(&plan(1).settings("desk.four_eyes_keys = true"));
+    let site = StaffedVenue::start(&plan(1).settings("desk.four_eyes_keys = true"));
     let [ann, bob] = ADMINS;
     let (ada, eve) = (apply(&site, "Ada Lovelace"), apply(&site, "Eve Mallory"));
     let seen = site.say(ann, &["application", &ada]).unwrap();
@@ -97,7 +97,7 @@ fn postgresql_away_stops_only_onboarding_and_a_new_leader_opens_the_applications
     let sockets = server.host_for_companions();
     let url = format!("postgres://reporter@{sockets}%2Fgone,{sockets}/people");
     server.crash();
-    let mut site = Site::start(&plan(3).init_arguments(&["--applications", &url]));
+    let mut site = StaffedVenue::start(&plan(3).init_arguments(&["--applications", &url]));
     let [ann, _] = ADMINS;
     site.refuses((2, ann), &["applications"], "onboarding is unavailable");
     site.done((2, ann), &["halt", "--symbol", "ACME"]);

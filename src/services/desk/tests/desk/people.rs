@@ -8,20 +8,20 @@ use rusqlite::Connection;
 use serde_json::{Map, json};
 
 use crate::notes;
-use crate::site::Site;
+use crate::site::StaffedVenue;
 
 /// The location of the database of applications.
-pub(crate) fn applications(site: &Site) -> String {
+pub(crate) fn applications(site: &StaffedVenue) -> String {
     site.venue.config(1).venue().unwrap().applications.clone().unwrap()
 }
 
 /// The database of applications.
-pub(crate) fn people(site: &Site) -> People {
+pub(crate) fn people(site: &StaffedVenue) -> People {
     People::open(&applications(site).parse().unwrap()).unwrap()
 }
 
 /// Submits an application, as the API does.
-pub(crate) fn apply(site: &Site, name: &str) -> String {
+pub(crate) fn apply(site: &StaffedVenue, name: &str) -> String {
     let row = || site.registry(1).get::<String>(Table::FACTS, "applications-key").unwrap();
     let key = wait_for("the desk publishes the key", row).value.parse().unwrap();
     let person = Map::from_iter([("name".to_owned(), json!(name))]);
@@ -30,7 +30,7 @@ pub(crate) fn apply(site: &Site, name: &str) -> String {
 
 #[test]
 fn money_moves_once_when_two_people_agree() {
-    let site = Site::new();
+    let site = StaffedVenue::new();
     let deposit = ["deposit", "1001", "100.00", "USD", "--reference", "7"];
     let refused = |name, arguments: &[&str], why: &str| site.refuses(name, arguments, why);
     refused("Cy", &deposit, "Cy does not have the scope treasury");
@@ -65,7 +65,7 @@ fn money_moves_once_when_two_people_agree() {
 
 #[test]
 fn an_applicant_is_decided_about_once_and_their_text_stays_text() {
-    let site = Site::new();
+    let site = StaffedVenue::new();
     let name = "Ada'); DROP TABLE audit; -- \u{1b}[2J\u{202e}";
     let (ada, bob) = (apply(&site, name), apply(&site, "Bob"));
     let show = |arguments: &[&str]| {
@@ -101,7 +101,7 @@ fn an_applicant_is_decided_about_once_and_their_text_stays_text() {
 
 #[test]
 fn an_old_proposal_is_not_approved_and_the_audit_is_not_changed() {
-    let site = Site::new();
+    let site = StaffedVenue::new();
     let number = site.proposed("Bob", &["withdraw", "1001", "1", "USD", "--reference", "9"]);
     // The same action, as if it had been proposed two days ago.
     let mut old = notes::rows_of(&site, number.parse().unwrap()).remove(0);
@@ -121,7 +121,7 @@ fn an_old_proposal_is_not_approved_and_the_audit_is_not_changed() {
 
 #[test]
 fn a_new_key_takes_the_place_of_the_old_one_and_a_suspended_account_gets_none() {
-    let site = Site::new();
+    let site = StaffedVenue::new();
     let only_key = || {
         let mut keys = api_keys::of_account(&site.registry(1), 1017).unwrap();
         assert_eq!(keys.len(), 1);

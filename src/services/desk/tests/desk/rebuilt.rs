@@ -10,13 +10,13 @@ use rialto_site::{eventually, order, prints, succeeds};
 use serde_json::json;
 
 use crate::notes;
-use crate::site::{ADMINS, Site, deposit, outcome, plan};
+use crate::site::{ADMINS, StaffedVenue, deposit, outcome, plan};
 
 const RETENTION: &str = "logs.event_segment_mib = 1\nlogs.command_segment_mib = 1\n\
                          snapshots.every_commands = 1500\nretention.keep = 'needed'";
 
 /// Fills the logs with rejected orders until `is_done`, which gets each host's event log.
-fn fill(site: &Site, hosts: u32, is_done: impl Fn(&Reader) -> bool) {
+fn fill(site: &StaffedVenue, hosts: u32, is_done: impl Fn(&Reader) -> bool) {
     let mut broker = site.venue.broker("BETA01");
     let events = |host| Reader::open(&site.venue.config(host).logs().events()).unwrap();
     eventually("the logs are filled", || {
@@ -30,7 +30,7 @@ fn fill(site: &Site, hosts: u32, is_done: impl Fn(&Reader) -> bool) {
 }
 
 /// Ends the day, archives it, and trades until no host's log has the events up to now.
-fn retire_the_first_day(site: &Site, hosts: u32) {
+fn retire_the_first_day(site: &StaffedVenue, hosts: u32) {
     let venue = &site.venue;
     let used = Reader::open(&venue.config(venue.leader()).logs().events()).unwrap().committed();
     fill(site, hosts, |events| events.committed().0 > used.0 + events.segment_bytes());
@@ -50,7 +50,7 @@ fn retire_the_first_day(site: &Site, hosts: u32) {
 
 #[test]
 fn a_host_without_the_first_day_names_what_it_lacks_works_and_gets_it_from_the_archive() {
-    let mut site = Site::start(&plan(1).settings(RETENTION));
+    let mut site = StaffedVenue::start(&plan(1).settings(RETENTION));
     let [ann, bob] = ADMINS;
     let open = site.proposed(ann, &deposit("1"));
     let declined = site.proposed(ann, &deposit("2"));
@@ -92,10 +92,10 @@ fn a_host_without_the_first_day_names_what_it_lacks_works_and_gets_it_from_the_a
 
 #[test]
 fn an_action_whose_end_is_in_a_missing_day_is_neither_approved_nor_executed_again() {
-    let mut site = Site::start(&plan(1).settings(RETENTION));
+    let mut site = StaffedVenue::start(&plan(1).settings(RETENTION));
     let [ann, bob] = ADMINS;
     let [declined, withdrawn] = ["1", "2"].map(|it| site.proposed(ann, &deposit(it)));
-    let add = |site: &Site, action: &str, after: usize, event: &str| {
+    let add = |site: &StaffedVenue, action: &str, after: usize, event: &str| {
         notes::commit(site, 1, after, &[notes::row(action.parse().unwrap(), event, "admin2")]);
     };
     // The desk must not see the approval before the withdrawal of the next day.
@@ -133,7 +133,7 @@ fn an_action_whose_end_is_in_a_missing_day_is_neither_approved_nor_executed_agai
 
 #[test]
 fn blocked_transfers_wait_for_their_release_and_a_full_table_leaves_the_kill_switch() {
-    let site = Site::start(&plan(1));
+    let site = StaffedVenue::start(&plan(1));
     let ([ann, bob], mut writer) = (ADMINS, site.writer(1));
     let number = site.proposed(ann, &deposit("1"));
     writer.write(&Write::store(Table::EXCHANGE, TRANSFERS_BLOCKED, Expect::Any, &1)).unwrap();
@@ -159,7 +159,7 @@ mod long {
 
     #[test]
     fn a_host_that_came_by_an_image_gets_the_whole_audit() {
-        let mut site = Site::start(&plan(3).settings(RETENTION));
+        let mut site = StaffedVenue::start(&plan(3).settings(RETENTION));
         let open = site.proposed((2, ADMINS[0]), &deposit("1"));
         site.done((3, ADMINS[0]), &["stop-firm", "ALFA"]);
         let audit = site.audit(1);

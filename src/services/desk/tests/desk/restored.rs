@@ -6,11 +6,11 @@ use serde_json::json;
 
 use crate::actions::trade;
 use crate::notes;
-use crate::site::{Site, deposit};
+use crate::site::{StaffedVenue, deposit};
 
 const WARNING: &str = "the node's log was restored from an older copy";
 
-fn mark_in_doubt(site: &Site, action: &str) {
+fn mark_in_doubt(site: &StaffedVenue, action: &str) {
     let number = action.parse().unwrap();
     let mut row = notes::row(number, "in doubt", "desk");
     row["text"] = json!(WARNING);
@@ -19,7 +19,7 @@ fn mark_in_doubt(site: &Site, action: &str) {
 
 #[test]
 fn a_deposit_in_doubt_is_marked_and_paid_again_once() {
-    let site = Site::new();
+    let site = StaffedVenue::new();
     // The audit has the deposit as done, but the node does not have it.
     let lost = site.proposed("Ann", &deposit("2"));
     let number = lost.parse().unwrap();
@@ -37,7 +37,7 @@ fn a_deposit_in_doubt_is_marked_and_paid_again_once() {
 
 #[test]
 fn the_bust_of_a_trade_in_doubt_hits_no_other_trade() {
-    let site = Site::new();
+    let site = StaffedVenue::new();
     let bust = site.proposed("Ann", &["bust", &trade(&site)]);
     mark_in_doubt(&site, &bust);
     let cash = site.cash(1001);
@@ -49,7 +49,7 @@ fn the_bust_of_a_trade_in_doubt_hits_no_other_trade() {
 
 #[test]
 fn the_bust_of_a_trade_of_an_earlier_session_names_that_cause() {
-    let site = Site::new();
+    let site = StaffedVenue::new();
     let bust = site.proposed("Ann", &["bust", &trade(&site)]);
     site.venue.operate(&["day-end"]);
     let failed = site.fails("Bob", &bust);

@@ -8,15 +8,15 @@ use rialto_site::{eventually, must_say, prints};
 use serde_json::json;
 
 use crate::people::{apply, people};
-use crate::site::{Site, plan};
+use crate::site::{StaffedVenue, plan};
 
-fn erase(site: &Site, application: &str) {
+fn erase(site: &StaffedVenue, application: &str) {
     people(site).erase(application.parse().unwrap()).unwrap();
 }
 
 #[test]
 fn a_proposal_ends_with_the_right_of_its_proposer() {
-    let mut site = Site::new();
+    let mut site = StaffedVenue::new();
     let deposit = |reference| ["deposit", "1001", "1.00", "USD", "--reference", reference];
     let (anns, bobs) = (site.proposed("Ann", &deposit("1")), site.proposed("Bob", &deposit("2")));
     site.hire("Ann", &["compliance"]);
@@ -36,7 +36,8 @@ fn a_proposal_ends_with_the_right_of_its_proposer() {
 
 #[test]
 fn a_trading_key_needs_two_people_where_the_desk_asks_for_it() {
-    let mut site = Site::start(&plan(1).settings("desk.four_eyes_keys = true")).with_clerks();
+    let mut site =
+        StaffedVenue::start(&plan(1).settings("desk.four_eyes_keys = true")).with_clerks();
     site.hire("Di", &["compliance"]);
     let keys = |account| {
         let rows = api_keys::of_account(&site.registry(1), account).unwrap();
@@ -79,7 +80,7 @@ fn a_trading_key_needs_two_people_where_the_desk_asks_for_it() {
 
 #[test]
 fn an_erased_application_can_only_be_rejected() {
-    let site = Site::new();
+    let site = StaffedVenue::new();
     let ada = apply(&site, "Ada");
     erase(&site, &ada);
     assert_eq!(site.say("Ann", &["applications"]).unwrap()[0]["erased"], true);
@@ -89,7 +90,7 @@ fn an_erased_application_can_only_be_rejected() {
 
 #[test]
 fn sighup_reloads_the_settings_unless_they_are_wrong() {
-    let site = Site::new();
+    let site = StaffedVenue::new();
     let ada = apply(&site, "Ada");
     let key_file = site.path("people.key");
     site.venue.configure(1, &format!("desk.applications_key = '{key_file}'"));
@@ -115,7 +116,7 @@ fn sighup_reloads_the_settings_unless_they_are_wrong() {
 
 #[test]
 fn an_applicant_of_a_stopped_firm_gets_no_key_until_the_firm_is_started() {
-    let site = Site::new();
+    let site = StaffedVenue::new();
     site.done("Bob", &["stop-firm", "BETA"]);
     let ada = apply(&site, "Ada");
     let told = site.done("Ann", &["admit", &ada, "--account", "2017", "--firm", "BETA"]);
@@ -129,7 +130,8 @@ fn an_applicant_of_a_stopped_firm_gets_no_key_until_the_firm_is_started() {
 
 #[test]
 fn no_clerk_gets_an_administrative_secret_nor_alone_that_of_a_broker() {
-    let mut site = Site::start(&plan(1).settings("desk.four_eyes_keys = true")).with_clerks();
+    let mut site =
+        StaffedVenue::start(&plan(1).settings("desk.four_eyes_keys = true")).with_clerks();
     site.hire("Di", &["operations"]);
     site.refuses("Cy", &["secret", "oper01"], "is administrative");
     assert!(site.say("Cy", &["secret", "BETA01"]).unwrap()["shown"]["secret"].is_string());

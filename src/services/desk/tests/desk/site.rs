@@ -21,7 +21,7 @@ use serde_json::Value;
 /// The first staff of a venue, who have all scopes.
 pub(crate) const ADMINS: [&str; 2] = ["admin1", "admin2"];
 
-pub(crate) struct Site {
+pub(crate) struct StaffedVenue {
     secrets: HashMap<&'static str, String>,
     pub(crate) venue: Venue,
 }
@@ -47,7 +47,7 @@ pub(crate) fn plan(hosts: u32) -> VenuePlan {
     VenuePlan::new(hosts).only(&[Program::Desk])
 }
 
-impl Site {
+impl StaffedVenue {
     pub(crate) fn new() -> Self {
         Self::start(&plan(1)).with_clerks()
     }

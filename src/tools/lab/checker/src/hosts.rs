@@ -77,7 +77,7 @@ pub(crate) fn trading(front: Ipv4Addr) -> Ipv4Addr {
 
 /// The hosts' files and command lines, for any thread.
 #[derive(Clone, Debug)]
-pub(crate) struct Site {
+pub(crate) struct HostFiles {
     pub(crate) directory: PathBuf,
     pub(crate) programs: PathBuf,
     /// Then checkpoints are a thousand times as frequent as users', so that restarts meet some.
@@ -101,7 +101,7 @@ pub(crate) fn tool(line: &str, paths: &[&Path]) -> Result<(), Failure> {
     output(command.args(words).args(paths)).map(drop).map_err(|e| format!("{line}: {e}").into())
 }
 
-impl Site {
+impl HostFiles {
     pub(crate) fn root(&self, host: u32) -> PathBuf {
         self.directory.join(format!("host{host}"))
     }
@@ -198,7 +198,7 @@ pub(crate) enum Storage {
 
 #[derive(Debug)]
 pub(crate) struct Hosts {
-    pub(crate) site: Site,
+    pub(crate) site: HostFiles,
     /// The node of each host whose service runs.
     nodes: BTreeMap<u32, Child>,
     /// The programs of each host that has others than those of `site`.
@@ -217,7 +217,7 @@ pub(crate) struct Hosts {
 
 impl Hosts {
     /// Makes the empty hosts.
-    pub(crate) fn new(site: Site, arguments: &Arguments) -> Result<Self, Failure> {
+    pub(crate) fn new(site: HostFiles, arguments: &Arguments) -> Result<Self, Failure> {
         output(Command::new("sh").args(["-c", OWN_ETC]))?;
         if arguments.may_cause(&[Fault::WrongClock, Fault::ClockForward, Fault::ClockBack]) {
             site.add_clocks()?;
@@ -312,9 +312,9 @@ impl Hosts {
     }
 
     /// The site, with the programs that are installed on this host.
-    pub(crate) fn site_of(&self, host: u32) -> Site {
+    pub(crate) fn site_of(&self, host: u32) -> HostFiles {
         let programs = self.installed.get(&host).unwrap_or(&self.site.programs);
-        Site { programs: programs.clone(), ..self.site.clone() }
+        HostFiles { programs: programs.clone(), ..self.site.clone() }
     }
 
     /// Starts the service.

@@ -37,7 +37,7 @@ use signal_hook::flag;
 
 use crate::disks::FileSystem;
 use crate::faults::Fault;
-use crate::hosts::{Site, Storage};
+use crate::hosts::{HostFiles, Storage};
 use crate::records::now;
 use crate::rules::planted::{self, PLANTED};
 use crate::run::Run;
@@ -228,7 +228,7 @@ fn check(arguments: &mut Arguments) -> Result<(), Failure> {
     let seed = arguments.seed.unwrap_or(now() % 1_000_000);
     println!("seed {seed}; the logs of hosts, clients and commands are in {}", directory.display());
     let programs = env::current_exe()?.with_file_name("");
-    let site = Site { directory, programs, has_short_days: !arguments.heavy_member };
+    let site = HostFiles { directory, programs, has_short_days: !arguments.heavy_member };
     let mut run = Run::begin(arguments, &site, seed)?;
     if let Some(rules) = &arguments.alerts {
         return run.check_alerts(arguments, rules);

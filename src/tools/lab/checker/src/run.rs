@@ -9,7 +9,7 @@ use crate::alerts::{self, Watch};
 use crate::clients::rest::Key;
 use crate::clients::{self, Shared};
 use crate::faults::Revoked;
-use crate::hosts::{HOSTS, Hosts, Site, add_cards, trading};
+use crate::hosts::{HOSTS, HostFiles, Hosts, add_cards, trading};
 use crate::market::{self, COPY, FIX, OUCH, QUICKFIX, REST, SERVICE};
 use crate::records::{Fix, Ouch, Time, now};
 use crate::rules::{self, Evidence, Finding, Rule};
@@ -35,7 +35,7 @@ pub(crate) struct Venue {
 
 impl Venue {
     /// Three empty hosts.
-    pub(crate) fn new(arguments: &Arguments, site: Site) -> Result<Self, Failure> {
+    pub(crate) fn new(arguments: &Arguments, site: HostFiles) -> Result<Self, Failure> {
         let hosts = Hosts::new(site, arguments)?;
         let timeout = Duration::from_secs(arguments.patience);
         Ok(Self { hosts, witness: Witness::new(), timeout, crashes: Vec::new() })
@@ -153,7 +153,11 @@ pub(crate) struct Run {
 
 impl Run {
     /// Builds the venue by the commands of the manual, and lets the clients trade.
-    pub(crate) fn begin(arguments: &Arguments, site: &Site, seed: u64) -> Result<Self, Failure> {
+    pub(crate) fn begin(
+        arguments: &Arguments,
+        site: &HostFiles,
+        seed: u64,
+    ) -> Result<Self, Failure> {
         let file = |name: &str| site.directory.join(name);
         let (mut market, mut settings) = (market::market(arguments), market::settings(arguments));
         if arguments.file_system.is_some() {

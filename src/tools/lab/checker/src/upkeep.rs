@@ -19,7 +19,7 @@ use rialto_protocol::wire::soup::{LoginRequest, Packet};
 
 use crate::Failure;
 use crate::clients::{CONNECT, Shared, ouch};
-use crate::hosts::{HOSTS, Site, output};
+use crate::hosts::{HOSTS, HostFiles, output};
 use crate::log::Log;
 use crate::market::{NIGHT, OPERATOR};
 use crate::records::now;
@@ -137,7 +137,7 @@ pub(crate) fn first_kept(log: &Log) -> usize {
 }
 
 /// Makes a backup, which is named after the time once it is complete.
-fn back_up(site: &Site, host: u32) -> Result<(), Failure> {
+fn back_up(site: &HostFiles, host: u32) -> Result<(), Failure> {
     // The manual's steps after a backup that was killed.
     let clean = format!("rm -rf backups/new {COPIES}/.copying*");
     output(Command::new("sh").args(["-c", &clean]).current_dir(&site.directory))?;
@@ -156,7 +156,7 @@ pub(crate) fn numbered(directory: &Path) -> BTreeSet<String> {
 /// Each task, with a file name that rises when the task is done.
 pub(crate) type Progress = Vec<(String, Option<String>)>;
 
-fn progress(site: &Site) -> Progress {
+fn progress(site: &HostFiles) -> Progress {
     let mut all = vec![("backup".into(), numbered(&site.directory.join("backups")).pop_last())];
     for host in HOSTS {
         let names = |directory| numbered(&site.data(host).join(directory));

@@ -10,7 +10,7 @@ use rialto_local::demo_market::DemoMarket;
 use rialto_protocol::types::Nanos;
 use rialto_runtime::agent::{pin, steady_time};
 use rialto_traders::Schedule;
-use rialto_traders::poll_loop::{Broker, Parts, PollLoop, Subscriber};
+use rialto_traders::poll_loop::{BrokerLogin, Parts, PollLoop, Subscriber};
 
 use super::{Args, FEED_PREFIX, PARK, PARKED, STOP, TRADED};
 use crate::demo::broker::{GO, READY, say};
@@ -70,7 +70,8 @@ fn parts(args: &Args) -> Result<Parts> {
         let port = DemoMarket::port(number).text();
         let missing = || format!("{}: no secret for {port}", trading.secrets.display());
         let credentials = credentials(&secrets, &port).ok_or_else(missing)?;
-        brokers.push(Broker { credentials, trader: trading.trader(number, instruments.clone()) });
+        brokers
+            .push(BrokerLogin { credentials, trader: trading.trader(number, instruments.clone()) });
     }
     let subscriber = match args.drop {
         Some(datagram) => Subscriber::losing(FEED, datagram),

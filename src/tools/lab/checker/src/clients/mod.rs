@@ -19,7 +19,7 @@ use std::thread;
 use std::time::Duration;
 
 use self::rest::Key;
-use crate::hosts::{HOSTS, Site};
+use crate::hosts::{HOSTS, HostFiles};
 use crate::market::{self, COPY, FIX, OUCH, Party};
 use crate::records::{Records, Time, now};
 use crate::script::{RESTING, Script, Step};
@@ -37,7 +37,7 @@ pub(crate) const SILENCE_MS: Time = 3_000;
 /// The state that the clients share with the thread that causes faults.
 #[derive(Debug)]
 pub(crate) struct Shared {
-    pub(crate) site: Site,
+    pub(crate) site: HostFiles,
     pub(crate) seed: u64,
     /// The secrets of the ports.
     secrets: Mutex<BTreeMap<String, String>>,
@@ -56,7 +56,7 @@ pub(crate) struct Shared {
 }
 
 impl Shared {
-    pub(crate) fn new(site: Site, seed: u64, key: Key) -> Result<Self, Failure> {
+    pub(crate) fn new(site: HostFiles, seed: u64, key: Key) -> Result<Self, Failure> {
         let path = site.directory.join("clients.log");
         let transcript = File::options().create(true).append(true).open(path)?;
         let (records, sends) = (Mutex::default(), AtomicBool::new(false));

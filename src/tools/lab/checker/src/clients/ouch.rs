@@ -122,7 +122,7 @@ fn decode(message: &[u8]) -> Wire {
     Wire { kind, order, values }
 }
 
-struct Broker<'a> {
+struct OuchClient<'a> {
     shared: &'a Shared,
     party: Party,
     /// Orders a second; `None` sends random bursts of all kinds of requests.
@@ -138,7 +138,7 @@ struct Broker<'a> {
 pub(super) fn run(shared: &Shared, party: Party, rate: Option<u64>) -> ! {
     let (pace, session, pending) = (Pace::new(shared, party), SessionId::BLANK, BTreeMap::new());
     let mut broker =
-        Broker { shared, party, rate, pace, session, next: 1, has_ended: true, pending };
+        OuchClient { shared, party, rate, pace, session, next: 1, has_ended: true, pending };
     loop {
         if let Err(error) = broker
             .connect(&shared.secret(party.port))
@@ -150,7 +150,7 @@ pub(super) fn run(shared: &Shared, party: Party, rate: Option<u64>) -> ! {
     }
 }
 
-impl Broker<'_> {
+impl OuchClient<'_> {
     /// Continues the session, or else begins the one that the exchange has now.
     fn connect(&mut self, secret: &str) -> Result<SoupClient, ClientError> {
         if !self.has_ended {

@@ -14,7 +14,7 @@ use clap::ValueEnum;
 use self::server::Order;
 pub(crate) use self::server::{Behaviour, serve};
 use crate::Failure;
-use crate::hosts::{Site, output};
+use crate::hosts::{HostFiles, output};
 use crate::market::SERVICE;
 
 const DISK_BYTES: u64 = 2 << 30;
@@ -55,7 +55,7 @@ pub(crate) fn shell_with_devices(directory: &Path) -> Result<Command, Failure> {
 /// A disk misbehaves until this is dropped.
 #[derive(Debug)]
 pub(crate) struct Misbehaviour {
-    site: Site,
+    site: HostFiles,
     host: u32,
 }
 
@@ -66,7 +66,7 @@ impl Drop for Misbehaviour {
     }
 }
 
-impl Site {
+impl HostFiles {
     fn run_script(&self, host: u32, text: &str) -> Result<(), Failure> {
         let mut command = Command::new("sh");
         command.args(["-ec", &format!("{PRELUDE}\n{text}"), &host.to_string()]);

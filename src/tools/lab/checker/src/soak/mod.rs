@@ -19,7 +19,7 @@ use self::readers::Readers;
 use self::report::Report;
 use self::resources::disk_bytes;
 use crate::faults::Fault;
-use crate::hosts::{HOSTS, Site};
+use crate::hosts::{HOSTS, HostFiles};
 use crate::market::DAY_SECONDS_MAX;
 use crate::records::Time;
 use crate::rules::Rule;
@@ -64,7 +64,7 @@ pub(crate) fn run(arguments: &mut Arguments, seconds: u64) -> Result<ExitCode, F
     // The calendar's days last longer than the run.
     arguments.day_seconds = (seconds / 60).clamp(15, DAY_SECONDS_MAX);
     let programs = env::current_exe()?.with_file_name("");
-    let site = Site { directory: arguments.directory.clone(), programs, has_short_days: true };
+    let site = HostFiles { directory: arguments.directory.clone(), programs, has_short_days: true };
     let seed = arguments.seed.unwrap_or_default();
     let mut soak = Soak {
         run: Run::begin(arguments, &site, seed)?,
