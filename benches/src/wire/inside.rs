@@ -250,11 +250,12 @@ impl<'a> Run<'a> {
         sampling: Sampling,
         options: &[&str],
     ) -> Result<Measured, BenchError> {
+        let Sampling { rounds, samples } = sampling;
         let numbers = [
             ("--first", ports.start().to_string()),
             ("--sessions", ports.count().to_string()),
-            ("--rounds", sampling.rounds.to_string()),
-            ("--samples", sampling.samples.to_string()),
+            ("--rounds", rounds.to_string()),
+            ("--samples", samples.to_string()),
         ];
         let numbers = numbers.iter().flat_map(|(name, value)| [*name, value.as_str()]);
         let options = options.iter().copied().chain(numbers).map(str::to_owned).collect();

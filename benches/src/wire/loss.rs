@@ -33,6 +33,7 @@ pub(super) fn run(
     sampling: Sampling,
     scratch: &Path,
 ) -> Result<Outcome, BenchError> {
+    let Sampling { rounds, samples } = sampling;
     let on_wire: Vec<_> =
         backends.iter().filter(|&&it| place.client_device(it).is_none()).collect();
     if on_wire.is_empty() {
