@@ -4,9 +4,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 use std::time::SystemTime;
 
+use rialto_protocol::types::Price;
 use serde_json::Value;
 
-use crate::log::units_of;
+use crate::log::{Cents, FillKey, price_of};
 use crate::market::Party;
 use crate::script::Step;
 
@@ -164,8 +165,7 @@ pub(crate) struct OrderRow {
     pub(crate) id: u64,
     pub(crate) status: String,
     pub(crate) executed: u64,
-    /// Hundredths of a cent.
-    pub(crate) average: u64,
+    pub(crate) average: Price,
     pub(crate) replaced_by: Option<u64>,
 }
 
@@ -180,7 +180,7 @@ impl OrderRow {
             id: number(&order["orderId"])?,
             status: order["status"].as_str()?.to_owned(),
             executed: number(&order["executedQuantity"])?,
-            average: units_of(order["averagePrice"].as_str().unwrap_or("0")),
+            average: price_of(order["averagePrice"].as_str().unwrap_or("0")),
             replaced_by: number(&order["replacedBy"]),
         })
     }
@@ -189,10 +189,9 @@ impl OrderRow {
 /// One side of a trade, as REST, the WebSocket and the reporter show it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct FillRow {
-    /// Match number and order.
-    pub(crate) key: (u64, u64),
+    pub(crate) key: FillKey,
     pub(crate) shares: u64,
-    pub(crate) cents: u64,
+    pub(crate) price: Cents,
     pub(crate) is_busted: bool,
 }
 
@@ -200,9 +199,9 @@ impl FillRow {
     /// `keys` name the match number and the order.
     pub(crate) fn new(fill: &Value, keys: [&str; 2]) -> Option<Self> {
         Some(Self {
-            key: (number(&fill[keys[0]])?, number(&fill[keys[1]])?),
+            key: FillKey { trade: number(&fill[keys[0]])?, order: number(&fill[keys[1]])? },
             shares: number(&fill["quantity"])?,
-            cents: units_of(fill["price"].as_str()?) / 100,
+            price: price_of(fill["price"].as_str()?).into(),
             is_busted: fill["busted"] == true,
         })
     }

@@ -8,7 +8,7 @@ use rialto_event_store::{LogTail, StoreError};
 use rialto_protocol::types::Line;
 
 use crate::Failure;
-use crate::log::Log;
+use crate::log::{Fork, Log};
 use crate::records::{Time, now};
 
 /// An event with its log time.
@@ -83,7 +83,9 @@ impl Witness {
         let known = self.log().end;
         match self.events.get(usize::try_from(sequence - 1)?) {
             Some(earlier) if *earlier == event => {}
-            Some(_) => self.logs.last_mut().expect("never empty").forks.push((host, sequence)),
+            Some(_) => {
+                self.logs.last_mut().expect("never empty").forks.push(Fork { host, sequence })
+            }
             None if sequence == known + 1 => self.append(event),
             None => return Err(format!("events after {known} were retired unread").into()),
         }
@@ -122,13 +124,13 @@ mod tests {
         for (host, sequence, byte) in [(1, 1, 7), (1, 2, 8), (2, 1, 7), (2, 2, 9)] {
             witness.take(host, sequence, event(byte)).unwrap();
         }
-        assert_eq!(witness.log().forks, [(2, 2)]);
+        assert_eq!(witness.log().forks, [Fork { host: 2, sequence: 2 }]);
         assert!(witness.take(3, 4, event(0)).is_err());
 
         witness.begin_generation(1);
         for (host, sequence, byte) in [(1, 1, 7), (1, 2, 9), (3, 1, 6)] {
             witness.take(host, sequence, event(byte)).unwrap();
         }
-        assert_eq!(witness.log().forks, [(3, 1)]);
+        assert_eq!(witness.log().forks, [Fork { host: 3, sequence: 1 }]);
     }
 }

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::{Evidence, Finding, SLACK_MS, demand};
-use crate::log::{Change, Kind, Log, is_average, units_of};
+use crate::log::{Change, Kind, Log, price_of};
 use crate::market::{BURSTER, COPY, FIX, Party, QUICKFIX, REST, SPARE};
 use crate::records::{Fix, Message};
 use crate::script::{Action, Step, step_of};
@@ -56,13 +56,13 @@ fn is_true(report: &Message, change: &Change) -> bool {
     };
     exec_types.contains(&report.get(150))
         && has_state(report, change)
-        && is_average(units_of(report.get(6)), change.executed)
+        && change.executed.has_average(price_of(report.get(6)))
         && ["0", "1"].contains(&report.get(39)) == (change.leaves > 0)
 }
 
 pub(super) fn has_state(report: &Message, change: &Change) -> bool {
     [151, 14].map(|tag| report.number(tag))
-        == [change.leaves, change.executed.0].map(|shares| Some(shares.into()))
+        == [change.leaves, change.executed.shares].map(|shares| Some(shares.into()))
 }
 
 /// Each event of the session's orders is reported once and in order, with the state after it.

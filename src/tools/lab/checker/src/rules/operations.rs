@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use super::{Evidence, Finding, demand};
 use crate::hosts::HOSTS;
-use crate::log::Kind;
+use crate::log::{Fork, Kind};
 use crate::market::{FIX, OUCH, Party, QUICKFIX, REST};
 use crate::records::{DeskAction, Loss, Payment, Revocation, Time, number};
 
@@ -26,9 +26,9 @@ pub(super) fn check(evidence: &Evidence, is_timed: bool, findings: &mut Vec<Find
     }
     for hold in &records.holds {
         let (log, (asked, lifted)) = (evidence.log_at(hold.at), hold.between);
-        let mut suspensions =
-            log.suspensions.iter().filter(|(_, account)| *account == hold.account);
-        let began = suspensions.find(|(at, _)| (asked..=lifted).contains(at)).map(|(at, _)| *at);
+        let mut suspensions = log.suspensions.iter().filter(|it| it.account == hold.account);
+        let began =
+            suspensions.find(|it| (asked..=lifted).contains(&it.sequence)).map(|it| it.sequence);
         let orders = began.map(|began| log.orders.range(began..=lifted));
         let entered = orders.map(|mut orders| orders.find(|(_, o)| o.account == hold.account));
         demand!(
@@ -115,7 +115,7 @@ fn times(evidence: &Evidence, findings: &mut Vec<Finding>) {
 fn history(evidence: &Evidence, findings: &mut Vec<Finding>) {
     let mut sessions = BTreeMap::new();
     for log in &evidence.logs {
-        for (host, sequence) in &log.forks {
+        for Fork { host, sequence } in &log.forks {
             demand!(findings, History, false, "host {host} has another event {sequence}");
         }
         for (index, day) in log.days.iter().enumerate() {
@@ -171,9 +171,9 @@ fn desk(evidence: &Evidence, findings: &mut Vec<Finding>) {
             _ => continue,
         };
         let (trade, log) = (number(&action["matchNumber"]).unwrap_or(0), evidence.log_at(*at));
-        let holds = log.fills.range((trade, 0)..(trade + 1, 0)).any(|(_, fill)| {
-            if kind == Kind::Busted { fill.is_busted } else { fill.cents.len() > 1 }
-        });
+        let holds = log
+            .sides_of(trade)
+            .any(|fill| if kind == Kind::Busted { fill.is_busted } else { fill.prices.len() > 1 });
         demand!(findings, Truth, holds, "the log lacks the desk's {case:?}");
     }
 }

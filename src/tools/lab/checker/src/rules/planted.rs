@@ -4,7 +4,7 @@
 use serde_json::json;
 
 use super::{Evidence, Finding, IN_FLIGHT_MS, Rule, check, slow, stops};
-use crate::log::{Change, Log, Order};
+use crate::log::{Change, Fork, Log, Order, Suspension};
 use crate::market::{COPY, FIX, OUCH, OUCH_RUNAWAY, Party, REST};
 use crate::records::{
     Answer, Call, DeskAction, Hold, Loss, Message, Numbered, OrderRow, Payment, Position,
@@ -66,7 +66,7 @@ pub(crate) const PLANTED: &[(Rule, &str, Plant)] = &[
     (Rule::Revocation, "a revoked key works again", |e| revoke(e, &[(1, false), (2, true)])),
     (Rule::Hold, "a suspended account trades", |e| {
         let (log, account) = (&mut e.logs[0], OUCH.account);
-        log.suspensions.insert(0, (1, account));
+        log.suspensions.insert(0, Suspension { sequence: 1, account });
         e.records.holds.push(Hold { at: 0, account, between: (0, log.end) });
         Some(())
     }),
@@ -128,7 +128,7 @@ pub(crate) const PLANTED: &[(Rule, &str, Plant)] = &[
     }),
     (Rule::Freshness, "REST shows an old book", |e| show(e, Position::Book(0))),
     (Rule::Freshness, "the WebSocket is late", |e| {
-        show(e, Position::Trade(e.last_log().fills.keys().next()?.0))
+        show(e, Position::Trade(e.last_log().fills.keys().next()?.trade))
     }),
     (Rule::Freshness, "REST shows an ended order as new", |e| ask(e, REST, status, 17_000)),
     (Rule::Freshness, "FIX shows an ended order as new", |e| ask(e, FIX, status, 17_000)),
@@ -149,7 +149,7 @@ pub(crate) const PLANTED: &[(Rule, &str, Plant)] = &[
         Some(())
     }),
     (Rule::History, "a host has another event", |e| {
-        e.logs.last_mut().map(|l| l.forks.push((2, 1)))
+        e.logs.last_mut().map(|l| l.forks.push(Fork { host: 2, sequence: 1 }))
     }),
     (Rule::History, "FIX is not told of a restore", |e| restore(e).map(drop)),
     (Rule::History, "FIX loses its sequence numbers", |e| {
@@ -261,7 +261,7 @@ fn refuse(evidence: &mut Evidence, status: u16, code: &str) -> Option<()> {
 
 fn enter_twice(evidence: &mut Evidence, party: Party) -> Option<()> {
     let mut entered = evidence.logs[0].entered.iter_mut();
-    entered.find(|((account, _), _)| *account == party.account).map(|(_, made)| made.push(made[0]))
+    entered.find(|(key, _)| key.account == party.account).map(|(_, made)| made.push(made[0]))
 }
 
 fn revoke(evidence: &mut Evidence, attempts: &[(u64, bool)]) -> Option<()> {
@@ -295,11 +295,11 @@ const fn status(of: u32) -> Action {
 /// after its entry, which a starved gateway answers with the order's first state.
 fn ask(evidence: &mut Evidence, party: Party, action: fn(u32) -> Action, ms: i64) -> Option<()> {
     let (log, records) = (evidence.logs.last_mut()?, &mut evidence.records);
-    let mut own = log.entered.range((party.account, 0)..(party.account + 1, 0));
+    let mut own = log.entered.iter().filter(|(key, _)| key.account == party.account);
     let (of, id, end) =
-        own.find_map(|((_, step), made)| match log.history(made[0]).collect::<Vec<_>>()[..] {
+        own.find_map(|(key, made)| match log.history(made[0]).collect::<Vec<_>>()[..] {
             [(id, _), (end, Change { leaves: 0, .. })] if made[..] == [id] => {
-                Some((*step, id, end))
+                Some((key.step, id, end))
             }
             _ => None,
         })?;

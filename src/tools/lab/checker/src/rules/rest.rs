@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
 use super::{Evidence, Finding, SLACK_MS, demand};
-use crate::log::{Change, Kind, Log, is_average};
+use crate::log::{Change, Executions, FillKey, Kind, Log};
 use crate::market::REST;
 use crate::records::{Answer, Call, FillRow, OrderRow, Span};
 use crate::script::Action;
@@ -45,8 +45,9 @@ fn is_true_answer(log: &Log, call: &Call, answer: &Answer) -> bool {
     match (answer.status, answer.code.as_str(), call.step.action) {
         (_, "ORDER_NOT_OPEN", _) => named.is_some_and(|order| log.has_ended(order, by)),
         (_, "ORDER_NOT_FOUND", _) => named.is_none_or(|order| !log.is_of_today(order, by)),
-        (_, "INVALID_QUANTITY", Action::Replace { shares, .. }) => named
-            .is_some_and(|order| log.history(order).any(|(_, state)| state.executed.0 >= shares)),
+        (_, "INVALID_QUANTITY", Action::Replace { shares, .. }) => named.is_some_and(|order| {
+            log.history(order).any(|(_, state)| state.executed.shares >= shares)
+        }),
         (0 | 503 | 504, ..)
         | (401, "TIMESTAMP_OUT_OF_WINDOW", _)
         | (422, "ACCOUNT_MAY_NOT_TRADE" | "HALTED" | "CLOSED", _) => true,
@@ -54,8 +55,8 @@ fn is_true_answer(log: &Log, call: &Call, answer: &Answer) -> bool {
     }
 }
 
-fn has_executed(row: &OrderRow, executed: (u32, u64)) -> bool {
-    row.executed == u64::from(executed.0) && is_average(row.average, executed)
+fn has_executed(row: &OrderRow, executed: Executions) -> bool {
+    row.executed == u64::from(executed.shares) && executed.has_average(row.average)
 }
 
 fn is_open(row: &OrderRow) -> bool {
@@ -89,12 +90,12 @@ pub(super) fn is_true(row: &OrderRow, log: &Log) -> bool {
 }
 
 /// The fills of the REST client, as they stand at the end of the log.
-pub(super) fn fills(log: &Log, keys: Range<u64>) -> impl Iterator<Item = FillRow> + '_ {
-    let all = log.fills.range((keys.start, 0)..(keys.end, 0));
-    all.filter(|((_, order), _)| log.account(*order) == REST.account).map(|(key, fill)| FillRow {
+pub(super) fn fills(log: &Log, trades: Range<u64>) -> impl Iterator<Item = FillRow> + '_ {
+    let own = log.fills_of(trades).filter(|(key, _)| log.account(key.order) == REST.account);
+    own.map(|(key, fill)| FillRow {
         key: *key,
         shares: fill.shares.into(),
-        cents: fill.price(),
+        price: fill.price(),
         is_busted: fill.is_busted,
     })
 }
@@ -111,7 +112,7 @@ fn stream(log: &Log, span: &Span, findings: &mut Vec<Finding>) {
     let name = format!("the WebSocket since {}", span.began);
     let (mut trades, mut changes) = (BTreeSet::new(), BTreeSet::new());
     for &(is_change, trade) in &span.trades {
-        let is_logged = log.fills.range((trade, 0)..(trade + 1, 0)).count() == 2;
+        let is_logged = log.sides_of(trade).count() == 2;
         demand!(findings, Truth, is_logged, "{name} has the trade {trade}");
         demand!(
             findings,
@@ -122,7 +123,7 @@ fn stream(log: &Log, span: &Span, findings: &mut Vec<Finding>) {
         trades.insert(trade);
     }
     let range = owed(span, span.trades.iter().copied());
-    for ((trade, _), fill) in log.fills.range((range.start, 0)..(range.end, 0)) {
+    for (FillKey { trade, .. }, fill) in log.fills_of(range) {
         let holds = fill.is_busted || trades.contains(trade);
         demand!(findings, Delivery, holds, "{name} lacks the trade {trade}");
     }
@@ -130,13 +131,13 @@ fn stream(log: &Log, span: &Span, findings: &mut Vec<Finding>) {
     for (_, row) in &span.fills {
         let holds = log.fills.get(&row.key).is_some_and(|fill| {
             row.shares == u64::from(fill.shares)
-                && fill.cents.contains(&row.cents)
+                && fill.prices.contains(&row.price)
                 && (fill.is_busted || !row.is_busted)
         });
         demand!(findings, Truth, holds, "{name} has {row:?}");
     }
     let latest: BTreeMap<_, _> = span.fills.iter().map(|(_, row)| (row.key, row)).collect();
-    let range = owed(span, span.fills.iter().map(|(is_change, row)| (*is_change, row.key.0)));
+    let range = owed(span, span.fills.iter().map(|(is_change, row)| (*is_change, row.key.trade)));
     for fill in fills(log, range.clone()) {
         let is_settled = log.fills[&fill.key].amended.is_none_or(|at| at < range.end);
         let holds = latest.get(&fill.key).is_some_and(|row| !is_settled || **row == fill);

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::{Evidence, Finding, SLACK_MS, demand};
-use crate::log::Day;
+use crate::log::{Day, OuchKey};
 use crate::market::{OUCH, Party};
 use crate::records::{Loss, Numbered, Ouch, Time, Wire};
 use crate::script::Action;
@@ -33,7 +33,8 @@ fn messages(evidence: &Evidence, party: &Party, ouch: &Ouch, findings: &mut Vec<
         );
         let day = evidence.log_at(*at).day(session);
         let port = evidence.log_at(*at).ports.get(party.port);
-        let logged = day.and_then(|day| day.ouch.get(&(*port?, *number))).copied();
+        let logged =
+            day.and_then(|day| day.ouch.get(&OuchKey { port: *port?, number: *number })).copied();
         if message.is_some() {
             demand!(findings, Truth, *message == logged, "{name} heard {heard:?}, not {logged:?}");
         } else {
@@ -76,7 +77,7 @@ fn feed(evidence: &Evidence, is_timed: bool, findings: &mut Vec<Finding>) {
     let (feed, mut numbers) = (&evidence.records.feed, BTreeSet::new());
     for heard @ Numbered { at, session, number, message } in feed {
         let day = evidence.log_at(*at).day(session);
-        let logged = day.and_then(|day| day.feed.get(number)).map(|(_, wire)| *wire);
+        let logged = day.and_then(|day| day.feed.get(number)).map(|message| message.wire);
         demand!(findings, Truth, *message == logged, "the feed had {heard:?}, not {logged:?}");
         numbers.insert((session, *number));
     }

@@ -42,10 +42,15 @@ fn log_time(log: &Log, position: &Position) -> Option<Time> {
         Position::Book(time) => Some(*time),
         Position::Status(session, number) => {
             let day = log.day(session)?;
-            Some(day.feed.range(..=number).next_back().map_or(day.began, |(_, (time, _))| *time))
+            Some(
+                day.feed
+                    .range(..=number)
+                    .next_back()
+                    .map_or(day.began, |(_, message)| message.time),
+            )
         }
         Position::Trade(trade) => {
-            let (_, fill) = log.fills.range((*trade, 0)..(trade + 1, 0)).next()?;
+            let fill = log.sides_of(*trade).next()?;
             Some(log.changes[&fill.sequence].time)
         }
     }

@@ -52,25 +52,26 @@ pub(super) fn check(evidence: &Evidence, findings: &mut Vec<Finding>) {
         same("REST's orders", untrue.map(|row| format!("{row:?}")));
         // Once its day is history, a busted trade has the price at which it was made.
         let present = |row: &FillRow| match log.fills.get(&row.key) {
-            Some(fill) if row.is_busted && row.cents == fill.cents[0] => {
-                FillRow { cents: fill.price(), ..*row }
+            Some(fill) if row.is_busted && row.price == fill.prices[0] => {
+                FillRow { price: fill.price(), ..*row }
             }
             _ => *row,
         };
         let sorted = |rows: &[FillRow]| -> BTreeMap<_, _> {
             rows.iter().map(|row| (row.key, present(row))).collect()
         };
-        let logged = fills(log, 0..u64::MAX).filter(|fill| is_kept(fill.key.1));
+        let logged = fills(log, 0..u64::MAX).filter(|fill| is_kept(fill.key.order));
         same("REST's fills", difference(sorted(&views.fills).into_values(), logged));
 
         // A row has the shares of its own order, without those of the orders that it replaced.
-        let orders = orders.map(|(id, o)| ([*id, o.leaves.into(), o.own.0.into()], o.leaves > 0));
+        let orders =
+            orders.map(|(id, o)| ([*id, o.leaves.into(), o.own.shares.into()], o.leaves > 0));
         same("the reporter's orders", difference(views.reported_orders.iter().copied(), orders));
         let mut standing: Vec<_> =
-            log.fills.iter().filter(|(key, fill)| !fill.is_busted && is_kept(key.1)).collect();
+            log.fills.iter().filter(|(key, fill)| !fill.is_busted && is_kept(key.order)).collect();
         standing.sort_by_key(|(_, fill)| fill.sequence);
         let standing = standing.iter().map(|(key, f)| (**key, f.shares.into(), f.price()));
-        let reported = views.reported_fills.iter().map(|row| (row.key, row.shares, row.cents));
+        let reported = views.reported_fills.iter().map(|row| (row.key, row.shares, row.price));
         same("the reporter's executions", difference(reported, standing));
 
         let traded = log.orders.values().map(|order| &log.days[order.day].session);

@@ -1,11 +1,19 @@
 //! The oracle: one generation's history, read from the event log in the plainest way.
 
+mod keys;
+mod messages;
+mod money;
+
 use std::collections::BTreeMap;
+use std::ops::Range;
 
 use rialto_protocol::events;
 use rialto_protocol::types::event::{Event, EventHeader};
-use rialto_protocol::types::{AccountStatus, ActionState, Line, OrderState, Phase, Price};
+use rialto_protocol::types::{AccountStatus, ActionState, Line, OrderState, Phase};
 
+pub(crate) use self::keys::{FillKey, OuchKey, StepKey};
+use self::messages::{as_itch, as_ouch};
+pub(crate) use self::money::{Cents, Executions, price_of};
 use crate::records::{Time, Wire};
 use crate::script::step_of;
 
@@ -18,32 +26,45 @@ pub(crate) struct Log {
     pub(crate) days: Vec<Day>,
     /// By the sequence of the event that accepted them.
     pub(crate) orders: BTreeMap<u64, Order>,
-    /// By match number and order.
-    pub(crate) fills: BTreeMap<(u64, u64), Fill>,
+    pub(crate) fills: BTreeMap<FillKey, Fill>,
     /// The events of orders, by sequence.
     pub(crate) changes: BTreeMap<u64, Change>,
-    /// The orders that each account's steps have made. More than one is a fault.
-    pub(crate) entered: BTreeMap<(u32, u32), Vec<u64>>,
+    /// The orders that each step has entered. More than one is a fault.
+    pub(crate) entered: BTreeMap<StepKey, Vec<u64>>,
     /// The sequences of the payments of each reference.
     pub(crate) transfers: BTreeMap<u64, Vec<u64>>,
-    /// Sequence and account of each definition that suspends an account.
-    pub(crate) suspensions: Vec<(u64, u32)>,
-    /// The phase of the share, the number of its halts, and its auctions after outages.
+    pub(crate) suspensions: Vec<Suspension>,
+    /// The phase of the market's share.
     pub(crate) phase: Option<Phase>,
+    /// The number of causes for which the share is halted now.
     pub(crate) halts: usize,
+    /// The number of its auctions after outages.
     pub(crate) reopenings: usize,
     /// The stop orders that were triggered.
     pub(crate) triggers: usize,
     /// How often the corporate action of each date was carried out.
     pub(crate) actions: BTreeMap<u32, u32>,
-    /// Host and sequence of events that differ from those that were read before.
-    pub(crate) forks: Vec<(u32, u64)>,
+    pub(crate) forks: Vec<Fork>,
     /// The changes of each chain of replaces, by its first order.
     chains: BTreeMap<u64, Vec<u64>>,
     /// The numbers of the ports, by name.
     pub(crate) ports: BTreeMap<String, u32>,
     /// By the time at which the checker read it. Log time does not tell when an event committed.
     progress: BTreeMap<Time, Progress>,
+}
+
+/// An event that suspends an account.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Suspension {
+    pub(crate) sequence: u64,
+    pub(crate) account: u32,
+}
+
+/// An event in a host's log that differs from the one that was read before at its sequence.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct Fork {
+    pub(crate) host: u32,
+    pub(crate) sequence: u64,
 }
 
 /// The sequence of the last event, and the log time of the feed's last message.
@@ -58,9 +79,16 @@ pub(crate) struct Day {
     pub(crate) session: String,
     pub(crate) began: Time,
     pub(crate) ended: Option<Time>,
-    /// The messages of OUCH by port and number, and those of the feed by number.
-    pub(crate) ouch: BTreeMap<(u32, u64), Wire>,
-    pub(crate) feed: BTreeMap<u64, (Time, Wire)>,
+    pub(crate) ouch: BTreeMap<OuchKey, Wire>,
+    /// The messages of the feed, by sequence number.
+    pub(crate) feed: BTreeMap<u64, FeedMessage>,
+}
+
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct FeedMessage {
+    /// The log time of its event.
+    pub(crate) time: Time,
+    pub(crate) wire: Wire,
 }
 
 #[derive(Clone, Debug, Default)]
@@ -73,8 +101,8 @@ pub(crate) struct Order {
     pub(crate) successor: Option<u64>,
     pub(crate) leaves: u32,
     pub(crate) is_canceled: bool,
-    /// Shares and cents that stand, of this order alone.
-    pub(crate) own: (u32, u64),
+    /// The executions of this order alone, without those of the orders that it replaced.
+    pub(crate) own: Executions,
 }
 
 #[derive(Clone, Debug)]
@@ -82,7 +110,7 @@ pub(crate) struct Fill {
     pub(crate) sequence: u64,
     pub(crate) shares: u32,
     /// Its price as it was traded, and after each correction.
-    pub(crate) cents: Vec<u64>,
+    pub(crate) prices: Vec<Cents>,
     pub(crate) is_busted: bool,
     /// The sequence of its last bust or correction.
     pub(crate) amended: Option<u64>,
@@ -95,8 +123,8 @@ pub(crate) struct Change {
     pub(crate) root: u64,
     pub(crate) kind: Kind,
     pub(crate) leaves: u32,
-    /// Shares and cents, net of busts and corrections.
-    pub(crate) executed: (u32, u64),
+    /// The executions of the whole chain.
+    pub(crate) executed: Executions,
     pub(crate) time: Time,
 }
 
@@ -110,25 +138,10 @@ pub(crate) enum Kind {
     Corrected,
 }
 
-const fn cents(price: Price) -> u64 {
-    price.0 / 100
-}
-
-/// A decimal price in hundredths of a cent; 0 if it is none.
-pub(crate) fn units_of(text: &str) -> u64 {
-    let (whole, fraction) = text.split_once('.').unwrap_or((text, ""));
-    format!("{whole}{fraction:0<4.4}").parse().unwrap_or(0)
-}
-
-/// Whether an average price is that of these executed shares and cents, within its last digit.
-pub(crate) fn is_average(units: u64, (shares, cents): (u32, u64)) -> bool {
-    units.abs_diff((cents * 100).checked_div(shares.into()).unwrap_or(0)) <= 1
-}
-
 impl Fill {
-    /// The price as it stands.
-    pub(crate) fn price(&self) -> u64 {
-        self.cents[self.cents.len() - 1]
+    /// The price after the last correction.
+    pub(crate) fn price(&self) -> Cents {
+        *self.prices.last().expect("a fill has the price of its trade")
     }
 }
 
@@ -145,25 +158,28 @@ impl Log {
         };
         self.note(&event, time);
         if let Some((order, kind)) = self.trade(&event) {
-            let (root, last) = (self.orders[&order].root, self.last_of(order));
-            let (leaves, executed) = (self.orders[&last].leaves, self.executed(last));
+            let root = self.orders[&order].root;
+            let last = self.last_of(order);
+            let leaves = self.orders[&last].leaves;
+            let executed = self.executed(last);
             self.changes.insert(self.end, Change { order, root, kind, leaves, executed, time });
             self.chains.entry(root).or_default().push(self.end);
         }
         let Some(day) = self.days.last_mut() else { return };
         if header.port_sequence != 0 {
-            day.ouch
-                .insert((header.port.0, header.port_sequence.into()), as_ouch(&event, self.end));
+            let key = OuchKey { port: header.port.0, number: header.port_sequence.into() };
+            day.ouch.insert(key, as_ouch(&event, self.end));
         }
         if header.feed_sequence != 0 {
-            day.feed.insert(header.feed_sequence, (time, as_itch(&event, self.end)));
+            let wire = as_itch(&event, self.end);
+            day.feed.insert(header.feed_sequence, FeedMessage { time, wire });
         }
     }
 
     /// Notes that all events so far were committed by this time.
     pub(crate) fn mark_committed(&mut self, by: Time) {
         let last = self.days.iter().rev().find_map(|day| day.feed.values().next_back());
-        let feed_time = last.map_or(0, |(time, _)| *time);
+        let feed_time = last.map_or(0, |message| message.time);
         self.progress.insert(by, Progress { end: self.end, feed_time });
     }
 
@@ -177,12 +193,23 @@ impl Log {
         self.orders[&order].successor.map_or(order, |next| self.last_of(next))
     }
 
-    /// The shares and cents that stand, of this order and those that it replaced.
-    pub(crate) fn executed(&self, order: u64) -> (u32, u64) {
+    /// The executions of this order, and of the orders that it replaced.
+    pub(crate) fn executed(&self, order: u64) -> Executions {
         let next = |order: &u64| self.orders[order].successor;
         let chain = std::iter::successors(Some(self.orders[&order].root), next);
         let own = chain.take_while(|at| *at <= order).map(|at| self.orders[&at].own);
-        own.fold((0, 0), |sum, own| (sum.0 + own.0, sum.1 + own.1))
+        own.fold(Executions::default(), Executions::plus)
+    }
+
+    /// The fills of the trades with these match numbers.
+    pub(crate) fn fills_of(&self, trades: Range<u64>) -> impl Iterator<Item = (&FillKey, &Fill)> {
+        let first_of = |trade| FillKey { trade, order: 0 };
+        self.fills.range(first_of(trades.start)..first_of(trades.end))
+    }
+
+    /// The fills of the trade with this match number: two if the log has that trade.
+    pub(crate) fn sides_of(&self, trade: u64) -> impl Iterator<Item = &Fill> {
+        self.fills_of(trade..trade + 1).map(|(_, fill)| fill)
     }
 
     /// The states that this order's chain has had, with their sequences.
@@ -198,7 +225,7 @@ impl Log {
 
     /// The orders that a step of this account has made.
     pub(crate) fn made(&self, account: u32, step: u32) -> &[u64] {
-        self.entered.get(&(account, step)).map_or(&[], Vec::as_slice)
+        self.entered.get(&StepKey { account, step }).map_or(&[], Vec::as_slice)
     }
 
     pub(crate) fn account(&self, order: u64) -> u32 {
@@ -239,7 +266,8 @@ impl Log {
                 self.ports.insert(e.name.text(), e.port.0);
             }
             Event::TradingAction(e) => {
-                (self.phase, self.halts) = (Phase::from_byte(e.phase), e.halt_causes().count());
+                self.phase = Phase::from_byte(e.phase);
+                self.halts = e.halt_causes().count();
                 self.reopenings += usize::from(e.reason == *b"O1  ");
             }
             Event::Replaced(e) => {
@@ -251,14 +279,15 @@ impl Log {
             }
             Event::OrderIdentified(e) => {
                 if let Some(step) = step_of(&e.client_order_id.to_string()) {
-                    self.entered.entry((e.account.0, step)).or_default().push(e.order.0);
+                    let key = StepKey { account: e.account.0, step };
+                    self.entered.entry(key).or_default().push(e.order.0);
                 }
             }
             Event::BalanceChanged(e) if e.reference != 0 => {
                 self.transfers.entry(e.reference).or_default().push(self.end);
             }
             Event::AccountDefined(e) if e.status == AccountStatus::Suspended.byte() => {
-                self.suspensions.push((self.end, e.account.0));
+                self.suspensions.push(Suspension { sequence: self.end, account: e.account.0 });
             }
             events! {
                 TermStarted TimePassed SystemMessage Refused VenueLimitsSet StateConfirmed
@@ -275,7 +304,8 @@ impl Log {
 
     /// Applies an event of an order. Returns the order, and what happened to it.
     fn trade(&mut self, event: &Event<'_>) -> Option<(u64, Kind)> {
-        let (sequence, day) = (self.end, self.days.len().checked_sub(1)?);
+        let sequence = self.end;
+        let day = self.days.len().checked_sub(1)?;
         let entered = |account, root, state: u8, shares| {
             let leaves = if state == OrderState::Dead.byte() { 0 } else { shares };
             Order { account, day, root, leaves, is_canceled: leaves == 0, ..Order::default() }
@@ -288,32 +318,35 @@ impl Log {
             }
             Event::Replaced(e) => {
                 let original = self.orders.get_mut(&e.original.0)?;
-                (original.successor, original.leaves) = (Some(sequence), 0);
+                original.successor = Some(sequence);
+                original.leaves = 0;
                 let order = entered(e.account.0, original.root, e.order_state, e.quantity.0);
                 self.orders.insert(sequence, order);
                 Some((sequence, Kind::Replaced))
             }
             Event::Executed(e) => {
-                let (order, shares) = (self.orders.get_mut(&e.order.0)?, e.quantity.0);
+                let order = self.orders.get_mut(&e.order.0)?;
+                let shares = e.quantity.0;
                 order.leaves = e.leaves.0;
-                order.own =
-                    (order.own.0 + shares, order.own.1 + u64::from(shares) * cents(e.price));
-                let cents = vec![cents(e.price)];
-                let fill = Fill { sequence, shares, cents, is_busted: false, amended: None };
-                self.fills.insert((e.match_number.0, e.order.0), fill);
+                order.own = order.own.plus(Executions::of(shares, e.price.into()));
+                let prices = vec![e.price.into()];
+                let fill = Fill { sequence, shares, prices, is_busted: false, amended: None };
+                self.fills.insert(FillKey { trade: e.match_number.0, order: e.order.0 }, fill);
                 Some((e.order.0, Kind::Executed))
             }
             Event::Canceled(e) => {
                 let order = self.orders.get_mut(&e.order.0)?;
-                (order.leaves, order.is_canceled) = (e.leaves.0, true);
+                order.leaves = e.leaves.0;
+                order.is_canceled = true;
                 Some((e.order.0, Kind::Canceled))
             }
             Event::FillBusted(e) => {
-                self.amend(e.match_number.0, e.order.0, None)?;
+                self.amend(FillKey { trade: e.match_number.0, order: e.order.0 }, None)?;
                 Some((e.order.0, Kind::Busted))
             }
             Event::FillCorrected(e) => {
-                self.amend(e.match_number.0, e.order.0, Some(cents(e.price)))?;
+                let key = FillKey { trade: e.match_number.0, order: e.order.0 };
+                self.amend(key, Some(e.price.into()))?;
                 Some((e.order.0, Kind::Corrected))
             }
             events! {
@@ -329,70 +362,17 @@ impl Log {
         }
     }
 
-    /// Gives a fill another price, or busts it.
-    fn amend(&mut self, match_number: u64, order: u64, cents: Option<u64>) -> Option<()> {
-        let fill = self.fills.get_mut(&(match_number, order))?;
-        let (own, shares) = (&mut self.orders.get_mut(&order)?.own, u64::from(fill.shares));
-        own.1 = own.1 - shares * fill.price() + shares * cents.unwrap_or(0);
-        own.0 -= if cents.is_none() { fill.shares } else { 0 };
-        fill.cents.extend(cents);
-        (fill.is_busted, fill.amended) = (cents.is_none(), Some(self.end));
+    /// Corrects a fill to `new_price`, or without one busts it.
+    fn amend(&mut self, key: FillKey, new_price: Option<Cents>) -> Option<()> {
+        let fill = self.fills.get_mut(&key)?;
+        let order = self.orders.get_mut(&key.order)?;
+        order.own = order.own.minus(Executions::of(fill.shares, fill.price()));
+        if let Some(price) = new_price {
+            order.own = order.own.plus(Executions::of(fill.shares, price));
+            fill.prices.push(price);
+        }
+        fill.is_busted = new_price.is_none();
+        fill.amended = Some(self.end);
         Some(())
     }
-}
-
-/// The message of OUCH that an event must become.
-fn as_ouch(event: &Event<'_>, sequence: u64) -> Wire {
-    let (kind, number, values) = match event {
-        Event::Accepted(e) => ('A', e.user_ref_num, [e.quantity.0.into(), e.price.0, sequence]),
-        Event::Replaced(e) => ('U', e.user_ref_num, [e.quantity.0.into(), e.price.0, sequence]),
-        Event::Executed(e) => {
-            ('E', e.user_ref_num, [e.quantity.0.into(), e.price.0, e.match_number.0])
-        }
-        Event::Canceled(e) => ('C', e.user_ref_num, [e.decrement.0.into(), 0, 0]),
-        Event::Rejected(e) => ('J', e.user_ref_num, [e.reason.into(), 0, 0]),
-        Event::FillBusted(e) => ('B', e.user_ref_num, [0, 0, e.match_number.0]),
-        Event::FillCorrected(e) => {
-            ('F', e.user_ref_num, [e.quantity.0.into(), e.price.0, e.match_number.0])
-        }
-        events! {
-            TermStarted DayStarted DayEnded TimePassed SystemMessage Refused VenueLimitsSet
-            StateConfirmed VersionActivated CurrencyDefined FirmDefined PortDefined AccountDefined
-            BalanceChanged InstrumentDefined TradingAction FeeSet RiskLimitSet CalendarSet
-            PriceBandSet SharesSplit TimeZoneSet FeeRemoved ShortSalesSet PortWentUp PortWentDown
-            EntrySwitched AccountAnswered Modified Rested Reduced Restated SelfMatchCanceled
-            MassCanceled CrossTraded Indication TradeBusted TradeCorrected CancelRejected Reprinted
-            OrderIdentified RowPut TickTableDefined InstrumentNamed ActionNoted IssueDefined
-        } => return Wire::OTHER,
-    };
-    Wire { kind, order: number.0.into(), values }
-}
-
-/// The message of ITCH that an event must become.
-fn as_itch(event: &Event<'_>, sequence: u64) -> Wire {
-    let (kind, order, values) = match event {
-        Event::Accepted(e) => ('A', sequence, [e.quantity.0.into(), e.price.0, 0]),
-        Event::Rested(e) => ('A', e.order.0, [e.quantity.0.into(), e.price.0, 0]),
-        Event::Executed(e) => ('E', e.shown_as.0, [e.shown.0.into(), 0, e.match_number.0]),
-        Event::Canceled(e) => ('D', e.order.0, [0; 3]),
-        Event::Replaced(e) if e.original_shown_as.is_none() => {
-            ('A', sequence, [e.quantity.0.into(), e.price.0, 0])
-        }
-        Event::Reduced(e) if e.leaves.is_zero() => ('D', e.shown_as.0, [0; 3]),
-        Event::Replaced(e) if e.rests == 1 => {
-            ('U', e.original_shown_as.0, [e.quantity.0.into(), e.price.0, sequence])
-        }
-        Event::Replaced(e) => ('D', e.original_shown_as.0, [0; 3]),
-        events! {
-            TermStarted DayStarted DayEnded TimePassed SystemMessage Refused VenueLimitsSet
-            StateConfirmed VersionActivated CurrencyDefined FirmDefined PortDefined AccountDefined
-            BalanceChanged InstrumentDefined TradingAction FeeSet RiskLimitSet CalendarSet
-            PriceBandSet SharesSplit TimeZoneSet FeeRemoved ShortSalesSet PortWentUp PortWentDown
-            EntrySwitched AccountAnswered Modified Rejected Reduced Restated SelfMatchCanceled
-            MassCanceled CrossTraded Indication TradeBusted TradeCorrected CancelRejected FillBusted
-            FillCorrected Reprinted OrderIdentified RowPut TickTableDefined InstrumentNamed
-            ActionNoted IssueDefined
-        } => return Wire::OTHER,
-    };
-    Wire { kind, order, values }
 }
