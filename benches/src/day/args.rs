@@ -122,8 +122,8 @@ pub(super) struct Passes {
     #[arg(default_value_if("headline", ArgPredicate::IsPresent, "10"))]
     #[arg(value_parser = clap::value_parser!(u64).range(1..=3_600))]
     pub(super) seconds: u64,
-    /// The network stacks of OUCH and the feed. Each gets a new venue. With
-    /// --headline the default is `memif`, and `dpdk` means the same.
+    /// The network stacks of OUCH and the feed. Each gets a new venue. With --headline the default
+    /// is `memif`, and `dpdk` means the same.
     #[arg(long, value_enum, value_delimiter = ',', default_value = "kernel", requires = "held")]
     #[arg(default_value_if("headline", ArgPredicate::IsPresent, "memif"))]
     pub(super) backend: Vec<Backend>,

@@ -14,6 +14,7 @@ use rialto_site::{Venue, credentials};
 
 use super::args::OrderFlow;
 use super::flow::Flow;
+use super::processes::POLL_INTERVAL;
 use super::venue::{FIX_FIRM, OUCH_FIRMS, REST_FIRM, TIMEOUT, account, port, retry};
 use super::{Failure, failure};
 use crate::error::BenchError;
@@ -178,7 +179,7 @@ impl Rest {
             };
             match answer.status {
                 200 | 201 => return Ok(()),
-                503 | 504 if start.elapsed() < TIMEOUT => thread::sleep(super::POLL_INTERVAL),
+                503 | 504 if start.elapsed() < TIMEOUT => thread::sleep(POLL_INTERVAL),
                 status => return Err(format!("{status} {}", answer.text()).into()),
             }
         }

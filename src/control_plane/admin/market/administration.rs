@@ -10,13 +10,12 @@ use rialto_client::SessionClient;
 use rialto_config::market::{Defined, Market};
 use rialto_config::{Config, decimal};
 use rialto_control_plane::market::{learn_trades, read_defined};
+use rialto_control_plane::operator;
 use rialto_event_store::Reader;
 use rialto_protocol::types::event::{Event, EventHeader};
-use rialto_protocol::types::{
-    BustReason, Line, PortId, PortName, Price, Record, Refusal, SessionId,
-};
+use rialto_protocol::types::{BustReason, Line, PortId, PortName, Price, Record, Refusal};
 
-use super::operator::{Answer, Operator, Requests};
+use super::operator::{Answer, Requests};
 use super::trade::find;
 use super::transfer::{REFERENCE_MAX, Way, prepare};
 use crate::AdminError;
@@ -25,7 +24,6 @@ use crate::units::show_price;
 /// An administrative port of the node on this machine.
 #[derive(Debug)]
 pub struct Administration {
-    operator: Operator,
     config: Config,
     port: PortName,
 }
@@ -59,14 +57,13 @@ impl Prepared {
 }
 
 impl Administration {
-    /// Administers the node with this configuration file through `port`, whose secret is in the
-    /// file `secrets`.
+    /// Administers the node with this configuration file through `port`, at which the caller logs
+    /// in.
     ///
     /// # Errors
     /// The configuration is invalid.
-    pub fn new(config: &Path, port: PortName, secrets: &Path) -> Result<Self, AdminError> {
-        let operator = Operator::of_program(config, port, secrets);
-        Ok(Self { config: operator.config()?, operator, port: port.upper() })
+    pub fn new(config: &Path, port: PortName) -> Result<Self, AdminError> {
+        Ok(Self { config: operator::load(Some(config))?, port: port.upper() })
     }
 
     /// The node's configuration.
@@ -92,17 +89,13 @@ impl Administration {
         Ok(read_defined(&self.config)?)
     }
 
-    /// Sends a command as request number `request`, and waits for its result. If the node has
-    /// received the number before, the result is that of the earlier request.
+    /// Sends a command as request number `request` in a session of the port, and waits for its
+    /// result. If the node has received the number before, the result is that of the earlier
+    /// request.
     ///
     /// # Errors
     /// The result is not known: the node cannot be reached, or did not answer. Then call this again
     /// with the same command and number.
-    pub fn send(&self, command: &[Line], request: u64) -> Result<Outcome, AdminError> {
-        self.send_in(&mut self.operator.login(SessionId::BLANK, 0)?, command, request)
-    }
-
-    /// As [`Administration::send`], in a session of the port that the caller has opened.
     pub fn send_in(
         &self,
         session: &mut SessionClient,

@@ -65,18 +65,6 @@ pub(super) enum Answer {
 }
 
 impl Operator {
-    /// The operator of a program that numbers its requests itself.
-    pub(super) fn of_program(config: &Path, port: PortName, secrets: &Path) -> Self {
-        Self {
-            admin: None,
-            config: Some(config.to_owned()),
-            port: Some(port.text()),
-            secrets: Some(secrets.to_owned()),
-            secret: None,
-            request: None,
-        }
-    }
-
     /// Loads the node's configuration, for commands that read the node's logs.
     pub(super) fn config(&self) -> Result<Config, AdminError> {
         let path = self.config.clone().or_else(default_path).ok_or(AdminError::NoConfig)?;

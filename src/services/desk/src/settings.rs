@@ -24,8 +24,7 @@ impl Settings {
     /// Reads the node's configuration, and the key file that it names.
     pub(crate) fn load(config_file: &Path, grant: &Grant) -> Result<Self, DeskError> {
         let (port, _) = grant.command_login().ok_or(DeskError::Without("the grant of a desk"))?;
-        // The port's secret is in the grant, so there is no file of secrets.
-        let node = Administration::new(config_file, port, Path::new(""))?;
+        let node = Administration::new(config_file, port)?;
         let key_file = venue::of(node.config())?.desk.applications_key.as_deref();
         Ok(Self {
             applications: applications_of(node.config())?,

@@ -248,7 +248,7 @@ impl Migration {
     /// only changed the status of accounts.
     fn give_causes(&mut self) -> Result<(), DeskError> {
         let port = PortName::new("DESK").expect("a valid name");
-        let defined = Administration::new(&self.path, port, Path::new(""))?.definitions()?;
+        let defined = Administration::new(&self.path, port)?.definitions()?;
         let (mut firms, mut accounts, mut pending) = (BTreeSet::new(), BTreeSet::new(), Vec::new());
         for (_, entry) in self.audit_log.entries(0, usize::MAX)? {
             match serde_json::from_str(&entry.data).map(|proposal: Proposal| proposal.action) {

@@ -208,14 +208,14 @@ impl StaffedVenue {
         let (port, secret) = Grant::of(&key, Role::Desk).command_login().unwrap();
         let credentials = Credentials::new(&port.text(), &secret.reveal()).unwrap();
         let login = SessionClient::login(self.admin(host), credentials, SessionId::BLANK, 0, SOON);
-        let node = Administration::new(&self.venue.config_file(host), port, "".as_ref()).unwrap();
+        let node = Administration::new(&self.venue.config_file(host), port).unwrap();
         node.send_in(&mut login.unwrap(), command, request).unwrap()
     }
 
     /// The operator's port on host 1.
     pub(crate) fn operator(&self) -> Administration {
         let port = PortName::new("OPER01").unwrap();
-        Administration::new(&self.venue.config_file(1), port, &self.venue.secrets()).unwrap()
+        Administration::new(&self.venue.config_file(1), port).unwrap()
     }
 
     /// The rows of the reporter's database that answer a question, about an account or all of them.
