@@ -12,7 +12,7 @@ use rialto_control_plane::{ControlPlane, Error, Role, operator};
 use rialto_protocol::types::command::{AdminHeader, Command, Put};
 use rialto_protocol::types::event::Event;
 use rialto_protocol::types::{
-    LINE_BYTES, Line, PortName, RECORD_LINES_MAX, Record as _, Refusal, Rules, SessionId,
+    LINE_BYTES, Line, RECORD_LINES_MAX, Record as _, Refusal, Rules, SessionId,
 };
 use rialto_protocol::wire::inquiry;
 use rialto_protocol::wire::inquiry::Question;

@@ -226,6 +226,8 @@ fn a_database_of_the_first_version_is_brought_to_this_one() {
 mod long {
     use rialto_reports::Reporter;
 
+    use crate::databases::{InFile as _, OnServer as _};
+
     #[test]
     fn a_database_that_is_still_filled_finds_the_events_of_an_order_by_an_index() {
         let ((scratch, _exchange), server) = (super::open_day(150_000), super::Server::start());

@@ -1,6 +1,7 @@
 //! Checks the checker: plants one fault after another in the evidence of a run, as a broken venue
 //! would have left it, and demands that its rule finds it.
 
+use rialto_protocol::types::Price;
 use serde_json::json;
 
 use super::{Evidence, Finding, IN_FLIGHT_MS, Rule, check, slow, stops};
@@ -310,7 +311,13 @@ fn ask(evidence: &mut Evidence, party: Party, action: fn(u32) -> Action, ms: i64
     let step = Step { number: of, is_buy: true, action: action(of) };
     records.starved.push(Starved { during: at..at + 1, ..Starved::default() });
     if party == REST {
-        let row = OrderRow { id, status: "NEW".into(), executed: 0, average: 0, replaced_by: None };
+        let row = OrderRow {
+            id,
+            status: "NEW".into(),
+            executed: 0,
+            average: Price(0),
+            replaced_by: None,
+        };
         let answers = vec![Answer { at, status: 200, code: String::new(), order: Some(row) }];
         let call = records.rest.iter_mut().find(|call| call.step.number == of)?;
         *call = Call { step, order: Some(id), sent: at, answers };

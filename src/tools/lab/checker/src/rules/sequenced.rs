@@ -92,7 +92,7 @@ fn feed(evidence: &Evidence, is_timed: bool, findings: &mut Vec<Finding>) {
             let end = ended.unwrap_or(0).saturating_sub(RECOVERY_MS);
             let silence = silences.iter().find(|silence| silence.contains(&end));
             let owed = first.at..silence.map_or(end, |silence| silence.start - SLACK_MS);
-            let mut owed = feed.iter().filter(|(_, (at, _))| owed.contains(at));
+            let mut owed = feed.iter().filter(|(_, message)| owed.contains(&message.time));
             let lost = owed.find(|(number, _)| !numbers.contains(&(session, **number)));
             demand!(findings, Delivery, lost.is_none(), "the feed of {session} lacks {lost:?}");
         }
