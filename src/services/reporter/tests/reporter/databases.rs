@@ -25,7 +25,8 @@ impl InFile for Scratch {
 impl OnServer for Server {
     fn database(&self, name: &str) -> Location {
         self.create_database(name);
-        Location::Server(Box::new(self.config(name)))
+        let server = rialto_reports::Server { config: self.config(name), root_certificate: None };
+        Location::Server(Box::new(server))
     }
 
     fn config(&self, database: &str) -> postgres::Config {
