@@ -128,7 +128,8 @@ impl Reader {
         }
     }
 
-    /// The end of the order flow that follows here, if the writer has recorded it.
+    /// If the writer has recorded that the frames from this reader's position on have only order
+    /// flow, the position at which that range ends.
     fn routine_end(&self, known: &mut Range<Position>) -> Option<Position> {
         if known.end <= self.end {
             let none = || self.committed()..self.committed();
