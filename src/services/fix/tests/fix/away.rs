@@ -1,12 +1,12 @@
 //! Reports that wait until their broker logs on again.
 
-use crate::site::Site;
+use crate::site::FixVenue;
 
 #[test]
 fn who_was_away_gets_all_reports_however_many() {
     // More than the gateway keeps in memory.
     const ORDERS: usize = 2_000;
-    let site = Site::new();
+    let site = FixVenue::new();
     let mut broker = site.alfa();
     for first in (0..ORDERS).step_by(100) {
         for number in first..first + 100 {

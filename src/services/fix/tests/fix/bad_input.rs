@@ -5,7 +5,7 @@ use std::io::Write as _;
 use std::net::TcpStream;
 
 use crate::Broker;
-use crate::site::Site;
+use crate::site::FixVenue;
 use rialto::agent::real_time;
 use rialto::types::Nanos;
 use rialto_site::eventually;
@@ -13,7 +13,7 @@ use rialto_site::fix::{now, time};
 
 #[test]
 fn wrong_messages_are_answered_or_ignored_as_fix_says() {
-    let site = Site::new();
+    let site = FixVenue::new();
     let mut broker = site.alfa();
     let now = now();
     let order = [(11, "a"), (55, "ACME"), (54, "1"), (60, &now[..]), (38, "1"), (40, "2")];
@@ -75,7 +75,7 @@ fn wrong_messages_are_answered_or_ignored_as_fix_says() {
 
 #[test]
 fn a_storm_of_logons_harms_nobody_else() {
-    let site = Site::new();
+    let site = FixVenue::new();
     let mut broker = site.alfa();
     // Silent connections, bytes of others, and wrong passwords.
     let silent: Vec<_> = (0..100).map(|_| TcpStream::connect(site.address).unwrap()).collect();
@@ -98,7 +98,7 @@ fn a_storm_of_logons_harms_nobody_else() {
 
 #[test]
 fn who_may_not_log_on_gets_no_answer() {
-    let site = Site::new();
+    let site = FixVenue::new();
     let secret = site.secret("ALFA01");
     let version = "FIX.4.4";
     for (version, comp_id, password) in [

@@ -9,7 +9,7 @@ use std::process::{Child, ChildStdin, ChildStdout, Command, Stdio};
 use rialto_site::python;
 
 use crate::dictionary::OURS;
-use crate::site::Site;
+use crate::site::FixVenue;
 
 const DAY: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/quickfix/day.py");
 
@@ -52,7 +52,7 @@ impl Client {
     }
 
     /// `QuickFIX`, which trades for ALFA over FIX 4.4.
-    pub(crate) fn quickfix(site: &Site) -> Self {
+    pub(crate) fn quickfix(site: &FixVenue) -> Self {
         let directory = site.venue.directory(1).join("quickfix");
         Self::quickfix_as(("ALFA", &site.secret("ALFA01")), site.address, &directory)
     }

@@ -7,11 +7,11 @@ use rialto_site::eventually;
 use serde_json::Value;
 
 use crate::Broker;
-use crate::site::Site;
+use crate::site::FixVenue;
 
 #[test]
 fn messages_refusals_and_sessions_are_counted_and_logged_as_json() {
-    let mut site = Site::separate();
+    let mut site = FixVenue::separate();
     site.kill_gateway();
     std::fs::remove_file(site.venue.folder.join("fix.log")).unwrap();
     let options = ["--log-format", "json", "--secrets"];

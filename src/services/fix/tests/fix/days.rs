@@ -9,7 +9,7 @@ use rialto_site::process::suspend;
 
 use crate::Broker;
 use crate::client::{Client, value};
-use crate::site::Site;
+use crate::site::FixVenue;
 use crate::trading::beta_offers;
 
 /// Type, state, id, executed and open shares of a report. The firm's drop copy must have the same.
@@ -24,13 +24,13 @@ fn both(client: &mut Client, copies: &mut Broker) -> [String; 5] {
     values
 }
 
-fn await_ports(site: &Site, count: u64) {
+fn await_ports(site: &FixVenue, count: u64) {
     eventually("the exchange takes orders or not", || site.counters()["fix.ports_up"] == count);
 }
 
 #[test]
 fn quickfix_goes_on_from_one_trading_day_to_the_next() {
-    let mut site = Site::new();
+    let mut site = FixVenue::new();
     let (mut copies, mut client) = (site.copies(), Client::quickfix(&site));
     beta_offers(&site, 1);
     client.enter("rests", 1, 100, "24");
@@ -76,7 +76,7 @@ fn quickfix_goes_on_from_one_trading_day_to_the_next() {
 
 #[test]
 fn a_trade_of_the_morning_is_amended_after_lunch_also_by_a_gateway_that_has_started_since() {
-    let mut site = Site::new();
+    let mut site = FixVenue::new();
     let (mut copies, mut client) = (site.copies(), Client::quickfix(&site));
     beta_offers(&site, 1);
     client.enter("a", 1, 60, "25");
@@ -108,7 +108,7 @@ fn a_trade_of_the_morning_is_amended_after_lunch_also_by_a_gateway_that_has_star
 fn a_long_journal_is_cut_once_its_broker_has_logged_on_again() {
     // Each has two reports, which take over a megabyte together.
     const ORDERS: usize = 3_000;
-    let site = Site::with("fix.journal_mib = 1");
+    let site = FixVenue::with("fix.journal_mib = 1");
     let journal = site.venue.path("fix/ALFA.journal");
     let bytes = || fs::metadata(&journal).unwrap().len();
     let mut broker = site.alfa();
@@ -154,7 +154,7 @@ fn a_long_journal_is_cut_once_its_broker_has_logged_on_again() {
 
 #[test]
 fn a_request_that_is_resent_between_two_days_does_not_wait_for_the_next() {
-    let mut site = Site::new();
+    let mut site = FixVenue::new();
     site.venue.operate(&["day-end"]);
     site.restart_gateway();
     let mut broker = site.alfa();
@@ -164,7 +164,7 @@ fn a_request_that_is_resent_between_two_days_does_not_wait_for_the_next() {
 
 #[test]
 fn a_replace_that_is_resent_on_the_next_day_is_rejected_unless_it_was_carried_out() {
-    let site = Site::new();
+    let site = FixVenue::new();
     let mut broker = site.alfa();
     broker.answers([buy("a", 1, "24"), buy("b", 1, "24"), replace("done", "a", 2, "24")]);
     site.venue.operate(&["day-end"]);

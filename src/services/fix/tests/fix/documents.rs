@@ -6,7 +6,7 @@ use std::process::Command;
 use rialto_site::{prints, python};
 
 use crate::dictionary::OURS;
-use crate::site::Site;
+use crate::site::FixVenue;
 
 fn page(name: &str) -> String {
     let path = format!("{}/../../../docs/{name}", env!("CARGO_MANIFEST_DIR"));
@@ -42,7 +42,7 @@ fn the_dictionaries_are_those_of_the_program() {
 
 #[test]
 fn the_example_trades() {
-    let site = Site::new();
+    let site = FixVenue::new();
     let page = page("connecting/fix.md");
     let example = page.split("```python\n").nth(1).unwrap().split("```").next().unwrap();
     let example = example.replace("127.0.0.1", &site.address.ip().to_string());

@@ -4,18 +4,18 @@ use rialto_site::eventually;
 use rialto_site::fix::{Message, buy, cancel, replace, status};
 
 use crate::Broker;
-use crate::site::{SESSIONS, Site, in_venue};
+use crate::site::{FixVenue, SESSIONS, in_venue};
 use crate::trading::beta_offers;
 
 /// A site whose sessions of FIX 4.4 have this version instead.
-pub(crate) fn site_of(version: &str) -> Site {
+pub(crate) fn site_of(version: &str) -> FixVenue {
     let sessions =
         SESSIONS.replace("SP2\"", "SP2\"\nmilliseconds = true").replace("FIX.4.4", version);
-    Site::with(&in_venue(&sessions))
+    FixVenue::with(&in_venue(&sessions))
 }
 
 /// Logs on with the password in `RawData`.
-fn alfa(site: &Site) -> Broker {
+fn alfa(site: &FixVenue) -> Broker {
     let (mut broker, secret) =
         (Broker::connect(site.address, "FIX.4.2", "ALFA"), site.secret("ALFA01"));
     let logon = broker.ask(format!("A 98=0 108=300 141=Y 95={} 96={secret}", secret.len()));
@@ -89,7 +89,7 @@ fn after_a_restart_the_status_of_an_unknown_order_is_not_taken_for_its_reject() 
 
 #[test]
 fn a_logon_with_another_version_is_logged_with_that_cause() {
-    let site = Site::new();
+    let site = FixVenue::new();
     let mut broker = Broker::connect(site.address, "FIX.4.1", "ALFA");
     broker.send_logon(&site.secret("ALFA01"), &[]);
     assert_eq!(broker.hear(), None);

@@ -3,7 +3,7 @@
 use rialto_site::eventually;
 
 use crate::Broker;
-use crate::site::Site;
+use crate::site::FixVenue;
 
 const KOREA: &str = include_str!("../../../../../hwconfig/market-kr.toml");
 const NAME: &str = "\u{ac00}\u{b098}\u{b2e4}\u{c804}\u{c790}";
@@ -23,7 +23,7 @@ fn entry(broker: &mut Broker) -> String {
 
 #[test]
 fn the_security_list_has_ticks_limits_lots_and_the_name_in_both_versions() {
-    let site = Site::new();
+    let site = FixVenue::new();
     let (instruments, _) = KOREA.split_once("[[firm]]").unwrap();
     // The accounts are in the other half of the file.
     let instruments = instruments.replace("issuer_account", "# issuer_account");

@@ -3,12 +3,12 @@
 use rialto_site::fix::{Message, buy, now};
 
 use crate::Broker;
-use crate::site::Site;
+use crate::site::FixVenue;
 use crate::trading::beta_offers;
 
 #[test]
 fn a_book_is_sent_whole_and_then_as_it_changes() {
-    let site = Site::new();
+    let site = FixVenue::new();
     let mut broker = site.alfa();
     broker.enter("a", "1", "100", "24.00");
     broker.receive();
@@ -70,7 +70,7 @@ fn ask(mut broker: Broker, tick: (u32, &str), session: &str) {
 
 #[test]
 fn instruments_and_phases_are_told_in_both_versions() {
-    let site = Site::new();
+    let site = FixVenue::new();
     assert_eq!(site.copies().ask("x 320=lot 559=4").get(561), "1");
     ask(site.alfa(), (872, "MinPriceIncrement=0.01"), "MARKET");
     ask(site.alfa50(), (969, "0.01"), "1");
@@ -79,7 +79,7 @@ fn instruments_and_phases_are_told_in_both_versions() {
 #[test]
 fn a_subscriber_gets_every_trade_of_a_sweep_and_what_operators_do_to_them() {
     const TRADES: usize = 700;
-    let site = Site::new();
+    let site = FixVenue::new();
     let (mut buyer, mut watcher) = (site.alfa(), site.alfa50());
     let mut seller = site.venue.broker("BETA01");
     for _ in 0..TRADES {
@@ -118,7 +118,7 @@ fn a_subscriber_gets_every_trade_of_a_sweep_and_what_operators_do_to_them() {
 
 #[test]
 fn a_repeated_symbol_counts_once_and_subscriptions_have_a_limit() {
-    let site = Site::new();
+    let site = FixVenue::new();
     let mut broker = site.alfa();
     let symbols = " 55=ACME".repeat(999);
     let first = broker.ask(format!("V 262=m 263=0 264=0 267=1 269=0 146=1000{symbols} 55=GLOBX"));
@@ -137,7 +137,7 @@ fn next_with(broker: &mut Broker, tag: u32, value: &str) -> Message {
 
 #[test]
 fn the_statistics_of_the_day_follow_trades_and_busts() {
-    let site = Site::new();
+    let site = FixVenue::new();
     let (mut buyer, mut watcher) = (site.alfa(), site.alfa50());
     let request = |how| {
         format!("V 262=day 263={how} 264=0 267=5 269=4 269=7 269=8 269=9 269=B 146=1 55=ACME")
@@ -162,7 +162,7 @@ fn the_statistics_of_the_day_follow_trades_and_busts() {
 
 #[test]
 fn the_status_of_a_security_has_its_auction_and_the_end_of_the_day() {
-    let site = Site::new();
+    let site = FixVenue::new();
     let (mut buyer, mut watcher) = (site.alfa(), site.alfa50());
     assert_eq!(buyer.ask("e 324=s 55=NONE 263=0").all([35, 326]), ["f", "20"]);
     assert_eq!(watcher.ask("e 324=s 55=ACME 263=1").all([324, 326, 332]), ["s", "17", ""]);
@@ -181,7 +181,7 @@ fn the_status_of_a_security_has_its_auction_and_the_end_of_the_day() {
 
 #[test]
 fn subscriptions_end_when_their_instrument_gives_up_its_symbol() {
-    let site = Site::new();
+    let site = FixVenue::new();
     let (mut books, mut phases) = (site.alfa(), site.alfa50());
     books.ask("V 262=book 263=1 264=0 267=1 269=0 146=1 55=ACME");
     phases.ask("e 324=phase 55=ACME 263=1");

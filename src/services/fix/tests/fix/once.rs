@@ -6,7 +6,7 @@ use rialto_site::fix::{Message, now};
 
 use crate::Broker;
 use crate::log::facts;
-use crate::site::Site;
+use crate::site::FixVenue;
 
 /// A broker who keeps his messages, and sends them again when he is asked.
 struct Careful {
@@ -72,7 +72,7 @@ impl Careful {
     }
 
     /// Logs on again after a lost connection, and continues both numberings.
-    fn come_back(&mut self, site: &Site) {
+    fn come_back(&mut self, site: &FixVenue) {
         let (next, expected) = (self.broker.next, self.broker.expected);
         loop {
             let mut broker = Broker::connect(site.address, "FIX.4.4", "ALFA");
@@ -103,7 +103,7 @@ impl Careful {
 
 #[test]
 fn orders_outlive_a_gateway_that_is_killed() {
-    let mut site = Site::new();
+    let mut site = FixVenue::new();
     let (orders, accepted) = (BTreeMap::new(), BTreeMap::new());
     let mut careful = Careful { broker: site.alfa(), orders, accepted };
     let mut count = 0;
@@ -140,7 +140,7 @@ fn orders_outlive_a_gateway_that_is_killed() {
 
 #[test]
 fn orders_outlive_a_leader_that_is_killed() {
-    let mut site = Site::beside_cluster(2);
+    let mut site = FixVenue::beside_cluster(2);
     let (orders, accepted) = (BTreeMap::new(), BTreeMap::new());
     let mut careful = Careful { broker: site.alfa(), orders, accepted };
     for number in 0..100 {

@@ -8,7 +8,7 @@ use crate::client::{Client, value};
 use crate::dictionary::{OURS, STANDARD};
 use crate::fix42::site_of;
 use crate::log::{Fact, facts};
-use crate::site::Site;
+use crate::site::FixVenue;
 use crate::trading::beta_offers;
 
 /// The reports must be what the log has: each event once, in its order.
@@ -28,7 +28,7 @@ fn compare(reports: &[Vec<String>], facts: &[Fact], orders: usize) {
 }
 
 /// `QuickFIX`, with this many orders to enter one after the other.
-fn quickfix(site: &Site, orders: usize) -> Client {
+fn quickfix(site: &FixVenue, orders: usize) -> Client {
     let mut client = Client::quickfix(site);
     for number in 0..orders {
         client.enter(&format!("day-{number}"), 1, 1, "24");
@@ -40,7 +40,7 @@ fn quickfix(site: &Site, orders: usize) -> Client {
 #[test]
 fn quickfix_trades_while_the_gateway_is_killed() {
     const ORDERS: usize = 600;
-    let mut site = Site::new();
+    let mut site = FixVenue::new();
     let mut client = quickfix(&site, ORDERS);
     for reports in [100, 250] {
         client.read(reports);
@@ -53,7 +53,7 @@ fn quickfix_trades_while_the_gateway_is_killed() {
 #[test]
 fn quickfix_trades_while_the_leader_is_killed() {
     const ORDERS: usize = 600;
-    let mut site = Site::beside_cluster(2);
+    let mut site = FixVenue::beside_cluster(2);
     let mut client = quickfix(&site, ORDERS);
     client.read(150);
     site.venue.kill(1);
@@ -84,7 +84,7 @@ fn quickfix_trades_over_the_other_versions() {
 fn jspurefix_trades() {
     const ORDERS: usize = 200;
     const FOLDER: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/jspurefix");
-    let site = Site::new();
+    let site = FixVenue::new();
     let mut command = installed("node", "nodejs");
     command.arg(format!("{FOLDER}/day.js")).arg(site.address.ip().to_string());
     command.args([site.address.port().to_string(), site.secret("ALFA01")]);

@@ -4,7 +4,7 @@ use rialto_site::eventually;
 use rialto_site::fix::{Message, buy, cancel, replace, status};
 
 use crate::log::facts;
-use crate::site::Site;
+use crate::site::FixVenue;
 use crate::trading::beta_offers;
 
 /// `MsgType`, `ExecType`, `OrdStatus` and `CxlRejReason` of each answer.
@@ -17,7 +17,7 @@ fn outcomes<const N: usize>(answers: &[Message; N]) -> [String; N] {
 
 #[test]
 fn a_cancel_replace_or_status_request_may_follow_its_order_at_once() {
-    let site = Site::new();
+    let site = FixVenue::new();
     for (mut broker, round) in [(site.alfa(), 1), (site.alfa50(), 2)] {
         let [first, second, last, stop, again, late] =
             ["a", "b", "c", "x", "y", "z"].map(|id| format!("{id}{round}"));
@@ -40,7 +40,7 @@ fn a_cancel_replace_or_status_request_may_follow_its_order_at_once() {
 
 #[test]
 fn requests_behind_an_order_that_does_not_rest_are_told_its_fate() {
-    let site = Site::new();
+    let site = FixVenue::new();
     let mut broker = site.alfa();
     let answers = broker.answers([
         buy("large", 900_000, "24"),
@@ -60,7 +60,7 @@ fn requests_behind_an_order_that_does_not_rest_are_told_its_fate() {
 
 #[test]
 fn a_cancel_finds_its_order_whatever_became_of_the_replaces_before_it() {
-    let site = Site::new();
+    let site = FixVenue::new();
     let (mut broker, mut other) = (site.alfa(), site.alfa50());
     assert_eq!(other.ask(buy("taken", 1, "24")).get(39), "0");
     // The replace is carried out; rejected by the gateway; rejected by the exchange, because
@@ -91,7 +91,7 @@ fn a_cancel_finds_its_order_whatever_became_of_the_replaces_before_it() {
 
 #[test]
 fn a_duplicate_id_is_rejected_with_the_state_of_its_order() {
-    let site = Site::new();
+    let site = FixVenue::new();
     let mut broker = site.alfa();
     beta_offers(&site, 1);
     broker.together(&[buy("twice", 100, "25"), buy("twice", 7, "24")]);
@@ -103,7 +103,7 @@ fn a_duplicate_id_is_rejected_with_the_state_of_its_order() {
 
 #[test]
 fn a_second_cancel_of_an_auction_order_is_told_that_the_first_is_pending() {
-    let site = Site::new();
+    let site = FixVenue::new();
     let mut broker = site.alfa();
     assert_eq!(broker.ask(buy("close", 100, "25") + " 59=7").get(39), "0");
     site.venue.operate(&["phase", "closing-auction", "--symbol", "ACME"]);
@@ -113,7 +113,7 @@ fn a_second_cancel_of_an_auction_order_is_told_that_the_first_is_pending() {
 
 #[test]
 fn a_rejected_request_stays_rejected_when_it_is_resent_after_a_restart() {
-    let mut site = Site::new();
+    let mut site = FixVenue::new();
     let mut broker = site.alfa();
     site.venue.operate(&["halt", "--symbol", "ACME", "--reason", "T1"]);
     assert_eq!(broker.ask(buy("halted", 1, "24")).all([150, 103]), ["8", "2"]);
@@ -132,7 +132,7 @@ fn a_rejected_request_stays_rejected_when_it_is_resent_after_a_restart() {
 #[test]
 fn while_the_log_stands_still_cancels_are_forwarded_and_orders_rejected() {
     rialto_site::keep_users_deadlines();
-    let mut site = Site::beside_cluster(2);
+    let mut site = FixVenue::beside_cluster(2);
     let mut broker = site.alfa();
     assert_eq!(broker.ask(buy("rests", 1, "24")).get(39), "0");
     site.venue.node(2).suspend();
@@ -155,7 +155,7 @@ fn while_the_log_stands_still_cancels_are_forwarded_and_orders_rejected() {
 
 #[test]
 fn beside_a_lost_leader_cancels_reach_the_new_one() {
-    let mut site = Site::beside_cluster(1);
+    let mut site = FixVenue::beside_cluster(1);
     let mut broker = site.alfa();
     for id in ["first", "second"] {
         assert_eq!(broker.ask(buy(id, 1, "24")).get(39), "0");

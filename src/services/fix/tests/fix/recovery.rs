@@ -9,7 +9,7 @@ use rialto_runtime::sys::page_cache::simulate_new_mount;
 use rialto_site::{Venue, eventually, succeeds};
 
 use crate::Broker;
-use crate::site::{SESSIONS, Site, session};
+use crate::site::{FixVenue, SESSIONS, session};
 use crate::trading::beta_offers;
 
 /// Enters an order that rests, and takes its report.
@@ -21,7 +21,7 @@ fn bid(broker: &mut Broker, id: &str) {
 
 /// ALFA's numbers cannot be continued. After a reset it gets a notice with these words.
 #[track_caller]
-fn must_reset(site: &Site, next: u64, words: &str) -> Broker {
+fn must_reset(site: &FixVenue, next: u64, words: &str) -> Broker {
     let mut broker = Broker::connect(site.address, "FIX.4.4", "ALFA");
     broker.next = next;
     broker.send_logon(&site.secret("ALFA01"), &[]);
@@ -33,7 +33,7 @@ fn must_reset(site: &Site, next: u64, words: &str) -> Broker {
 }
 
 /// The contents of the files in the gateway's directory whose names begin so.
-fn kept(site: &Site, prefix: &str) -> Vec<Vec<u8>> {
+fn kept(site: &FixVenue, prefix: &str) -> Vec<Vec<u8>> {
     let files = fs::read_dir(site.venue.path("fix")).unwrap().map(Result::unwrap);
     let files = files.filter(|file| file.file_name().to_str().unwrap().starts_with(prefix));
     files.map(|file| fs::read(file.path()).unwrap()).collect()
@@ -41,7 +41,7 @@ fn kept(site: &Site, prefix: &str) -> Vec<Vec<u8>> {
 
 #[test]
 fn a_damaged_journal_is_kept_and_no_report_comes_again_unmarked() {
-    let mut site = Site::separate();
+    let mut site = FixVenue::separate();
     let (mut broker, other) = (site.alfa(), site.alfa50());
     for id in ["a", "b", "c", "d"] {
         bid(&mut broker, id);
@@ -66,7 +66,7 @@ fn a_damaged_journal_is_kept_and_no_report_comes_again_unmarked() {
 
 #[test]
 fn a_full_disk_ends_the_connection_and_loses_nothing() {
-    let mut site = Site::separate();
+    let mut site = FixVenue::separate();
     let mut broker = site.alfa();
     bid(&mut broker, "before");
     let (path, gateway) = (site.venue.path("fix/ALFA.journal"), site.gateway().id().to_string());
@@ -93,7 +93,7 @@ fn a_full_disk_ends_the_connection_and_loses_nothing() {
 }
 
 /// Has ALFA enter the order `kept`, and then others that a restore loses.
-fn trade_past_a_backup(site: &mut Site) -> Broker {
+fn trade_past_a_backup(site: &mut FixVenue) -> Broker {
     bid(&mut site.alfa(), "kept");
     site.kill_gateway();
     site.venue.copy_files(Venue::stop);
@@ -105,7 +105,7 @@ fn trade_past_a_backup(site: &mut Site) -> Broker {
     broker
 }
 
-fn trades_after_the_restore(site: &Site, next: u64) {
+fn trades_after_the_restore(site: &FixVenue, next: u64) {
     let mut broker = must_reset(site, next, "earlier state");
     assert_eq!(broker.receive().all([11, 97]), ["kept", "Y"]);
     beta_offers(site, 1_000);
@@ -118,7 +118,7 @@ fn trades_after_the_restore(site: &Site, next: u64) {
 
 #[test]
 fn a_running_gateway_notices_a_restore() {
-    let mut site = Site::separate();
+    let mut site = FixVenue::separate();
     let mut broker = trade_past_a_backup(&mut site);
     site.venue.restore_files(Venue::stop);
     broker.is_logged_out("the gateway");
@@ -128,7 +128,7 @@ fn a_running_gateway_notices_a_restore() {
 
 #[test]
 fn the_day_that_a_restore_ends_is_reported_to_its_end() {
-    let mut site = Site::separate();
+    let mut site = FixVenue::separate();
     let broker = trade_past_a_backup(&mut site);
     site.kill_gateway();
     site.venue.restore_files(Venue::stop);
@@ -145,7 +145,7 @@ fn the_day_that_a_restore_ends_is_reported_to_its_end() {
 
 #[test]
 fn a_gateway_without_its_journals_reports_the_day_again() {
-    let mut site = Site::separate();
+    let mut site = FixVenue::separate();
     let (mut broker, mut copies) = (site.alfa(), site.copies());
     broker.enter("rests", "1", "60", "25.00");
     assert_eq!([broker.receive().get(150), copies.receive().get(150)], ["0", "0"]);
@@ -179,7 +179,7 @@ fn a_gateway_without_its_journals_reports_the_day_again() {
 
 #[test]
 fn a_restored_log_is_noticed_when_it_has_grown_longer_than_the_old_one() {
-    let mut site = Site::separate();
+    let mut site = FixVenue::separate();
     let broker = trade_past_a_backup(&mut site);
     site.kill_gateway();
     site.venue.restore_files(Venue::stop);
@@ -196,7 +196,7 @@ fn a_restored_log_is_noticed_when_it_has_grown_longer_than_the_old_one() {
 
 #[test]
 fn journals_without_a_cursor_are_adopted_unless_they_are_ahead_of_the_log() {
-    let mut site = Site::separate();
+    let mut site = FixVenue::separate();
     let broker = trade_past_a_backup(&mut site);
     let cursor = site.venue.path("fix/cursor");
     site.kill_gateway();
@@ -227,7 +227,7 @@ fn after_a_new_mount_reports_that_the_journal_may_have_lost_are_marked() {
 
 /// `lose_cache` changes the directory of a gateway whose journal has lost its end.
 fn lost_reports_are_marked_after(lose_cache: impl FnOnce(&Path)) {
-    let mut site = Site::separate();
+    let mut site = FixVenue::separate();
     let mut broker = site.alfa();
     let path = site.venue.path("fix/ALFA.journal");
     let synced = fs::read(&path).unwrap();
@@ -248,7 +248,7 @@ mod long {
     use super::*;
 
     /// Has BETA fill the event log until `is_done`.
-    fn fill_log(site: &Site, is_done: impl Fn() -> bool) {
+    fn fill_log(site: &FixVenue, is_done: impl Fn() -> bool) {
         let mut beta = site.venue.broker("BETA01");
         eventually("the log has moved on", || {
             for _ in 0..1_000 {
@@ -265,7 +265,7 @@ mod long {
     fn a_broker_is_told_when_events_were_retired_before_their_reports() {
         for is_running in [false, true] {
             let retention = "retention.keep = 'needed'\nsnapshots.every_commands = 5000";
-            let mut site = Site::beside(VenuePlan::bare_node().settings(retention), 1);
+            let mut site = FixVenue::beside(VenuePlan::bare_node().settings(retention), 1);
             let mut broker = site.alfa50();
             bid(&mut broker, "expires");
             if is_running {
@@ -294,7 +294,7 @@ mod long {
     #[test]
     fn brokers_are_logged_out_while_the_log_stands_still() {
         rialto_site::keep_users_deadlines();
-        let mut site = Site::separate();
+        let mut site = FixVenue::separate();
         let mut broker = site.alfa();
         site.venue.stop(1);
         broker.is_logged_out("cannot follow the exchange");

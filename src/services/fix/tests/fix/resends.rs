@@ -6,13 +6,13 @@ use rialto_site::fix::{buy, cancel, replace, status};
 use rialto_site::wait_for;
 
 use crate::Broker;
-use crate::site::Site;
+use crate::site::FixVenue;
 
 /// The exchange carries out these requests, which cause `reports` messages, but the gateway dies
 /// before it journals any. Returns the broker, logged on again. The gateway is a separate one,
 /// because a venue's mark would show that the journal was set back.
 fn lose_answers(
-    site: &mut Site,
+    site: &mut FixVenue,
     mut broker: Broker,
     requests: &[String],
     reports: usize,
@@ -32,7 +32,7 @@ fn lose_answers(
 
 #[test]
 fn a_resent_cancel_or_replace_is_answered_under_its_own_id() {
-    let mut site = Site::separate();
+    let mut site = FixVenue::separate();
     let mut broker = site.alfa();
     broker.answers([buy("a", 1, "24"), buy("b", 1, "24")]);
     let requests = [cancel("stop", "a"), replace("more", "b", 2, "24")];
@@ -46,7 +46,7 @@ fn a_resent_cancel_or_replace_is_answered_under_its_own_id() {
 
 #[test]
 fn a_reject_that_was_never_journaled_is_final() {
-    let mut site = Site::separate();
+    let mut site = FixVenue::separate();
     let broker = site.alfa();
     site.venue.operate(&["halt", "--symbol", "ACME", "--reason", "T1"]);
     let requests = [buy("first", 1, "24"), buy("second", 1, "24")];
@@ -60,7 +60,7 @@ fn a_reject_that_was_never_journaled_is_final() {
 
 #[test]
 fn a_resent_mass_cancel_runs_once_and_spares_later_orders() {
-    let mut site = Site::separate();
+    let mut site = FixVenue::separate();
     let mut broker = site.alfa();
     broker.ask(buy("before", 1, "24"));
     let requests = ["q 11=all 530=7".to_owned(), buy("after", 1, "24")];
@@ -83,7 +83,7 @@ fn a_resent_mass_cancel_runs_once_and_spares_later_orders() {
 
 #[test]
 fn a_resent_mass_cancel_spares_later_orders_after_two_restarts_in_a_row() {
-    let mut site = Site::separate();
+    let mut site = FixVenue::separate();
     let mut broker = site.alfa();
     broker.ask(buy("before", 1, "24"));
     let requests = ["q 11=all 530=7".to_owned(), buy("after", 1, "24")];
@@ -100,7 +100,7 @@ fn a_resent_mass_cancel_spares_later_orders_after_two_restarts_in_a_row() {
 
 #[test]
 fn a_mass_cancel_of_the_night_succeeds_and_its_resend_spares_the_next_days_orders() {
-    let site = Site::new();
+    let site = FixVenue::new();
     let mut broker = site.alfa();
     broker.ask(buy("before", 1, "24"));
     site.venue.operate(&["day-end"]);
@@ -121,7 +121,7 @@ fn a_mass_cancel_of_the_night_succeeds_and_its_resend_spares_the_next_days_order
 
 #[test]
 fn the_ids_of_cancels_and_rejected_replaces_lead_to_their_order() {
-    let mut site = Site::new();
+    let mut site = FixVenue::new();
     let mut broker = site.alfa();
     broker.answers([buy("a", 1, "24"), buy("b", 1, "24")]);
     broker.answers([cancel("stop", "a"), replace("odd", "b", 1, "24.001")]);
@@ -143,7 +143,7 @@ fn the_ids_of_cancels_and_rejected_replaces_lead_to_their_order() {
 
 #[test]
 fn a_reject_is_never_answered() {
-    let site = Site::new();
+    let site = FixVenue::new();
     let mut broker = site.alfa();
     broker.together(&["j 45=1 372=8 380=0"]);
     assert_eq!(broker.ask(status("none")).get(790), "none?");

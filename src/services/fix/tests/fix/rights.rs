@@ -5,10 +5,10 @@ use std::fs;
 use rialto_site::{eventually, fails, must_say, prints};
 
 use crate::Broker;
-use crate::site::{SESSIONS, Site, session};
+use crate::site::{FixVenue, SESSIONS, session};
 
 /// Whether a Logon with this password gets any answer.
-fn is_answered(site: &Site, comp_id: &str, password: &str) -> bool {
+fn is_answered(site: &FixVenue, comp_id: &str, password: &str) -> bool {
     let mut broker = Broker::connect(site.address, "FIX.4.4", comp_id);
     let fields = [(98, "0"), (108, "30"), (141, "Y"), (554, password)];
     broker.try_send(broker.write("A", 1, &rialto_site::fix::now(), &fields).as_bytes());
@@ -16,7 +16,7 @@ fn is_answered(site: &Site, comp_id: &str, password: &str) -> bool {
 }
 
 /// Gives a port a new secret, and returns it.
-fn replace_secret(site: &Site, port: &str) -> String {
+fn replace_secret(site: &FixVenue, port: &str) -> String {
     let file = site.venue.path(&format!("new-{port}"));
     site.venue.operate(&["secret", port, "--new-secrets", &file]);
     rialto_site::secret(file.as_ref(), port).unwrap()
@@ -24,11 +24,11 @@ fn replace_secret(site: &Site, port: &str) -> String {
 
 #[test]
 fn a_replaced_secret_ends_its_session_and_only_the_new_one_logs_on() {
-    replaces_secrets(Site::new());
-    replaces_secrets(Site::separate());
+    replaces_secrets(FixVenue::new());
+    replaces_secrets(FixVenue::separate());
 }
 
-fn replaces_secrets(mut site: Site) {
+fn replaces_secrets(mut site: FixVenue) {
     let (mut trader, mut copies, mut other) = (site.alfa(), site.copies(), site.alfa50());
     let [new, new_copies] = ["ALFA01", "ALFACC"].map(|port| replace_secret(&site, port));
     trader.is_logged_out("secret was replaced");
@@ -56,7 +56,7 @@ fn replaces_secrets(mut site: Site) {
 
 #[test]
 fn the_gateway_needs_no_secrets_file() {
-    let mut site = Site::separate();
+    let mut site = FixVenue::separate();
     site.kill_gateway();
     site.start_gateway_by(&mut site.serve_command());
     assert!(!is_answered(&site, "ALFA", "WRONG"));
@@ -76,7 +76,7 @@ fn the_gateway_needs_no_secrets_file() {
 
 #[test]
 fn a_bad_sessions_file_changes_nothing_and_starts_no_gateway() {
-    let mut site = Site::separate();
+    let mut site = FixVenue::separate();
     let (mut alfa, mut alfa50) = (site.alfa(), site.alfa50());
     let beta = session("BETA", "BETA01");
     for (file, why) in [
@@ -99,7 +99,7 @@ fn a_bad_sessions_file_changes_nothing_and_starts_no_gateway() {
 
 #[test]
 fn a_reload_adds_changes_and_removes_sessions() {
-    let (site, beta) = (Site::new(), session("BETA", "BETA01"));
+    let (site, beta) = (FixVenue::new(), session("BETA", "BETA01"));
     let (mut alfa, mut alfa50) = (site.alfa(), site.alfa50());
     let log = site.reload(&format!("{SESSIONS}{}", session("TYPO", "NOPE")));
     must_say(&log, &["TYPO: the market has no port NOPE"]);
@@ -131,7 +131,7 @@ fn a_reload_adds_changes_and_removes_sessions() {
 
 #[test]
 fn an_operator_logs_a_broker_out() {
-    let mut site = Site::new();
+    let mut site = FixVenue::new();
     let logout = |comp_id| site.venue.command(1, &["fix", "logout", comp_id]);
     let (mut broker, mut other) = (site.alfa(), site.alfa50());
     assert_eq!(prints(&mut logout("ALFA")), "ALFA is logged out\n");
@@ -147,14 +147,14 @@ fn an_operator_logs_a_broker_out() {
 
 #[test]
 fn cancel_on_disconnect_cancels_only_for_the_sessions_that_ask_for_it() {
-    let site = Site::new();
+    let site = FixVenue::new();
     let plain = format!("{SESSIONS}{}", session("QUICK", "ALFA03"));
     site.reload(&plain);
     let secret = site.secret("ALFA03");
     let mut broker = Broker::log_on(site.address, "FIX.4.4", "QUICK", &secret);
     broker.enter("rests", "1", "1", "24.00");
     assert_eq!(broker.receive().get(150), "0");
-    let await_gauges = |site: &Site, gauges| {
+    let await_gauges = |site: &FixVenue, gauges| {
         let names = ["fix.sessions", "fix.ports_up"];
         eventually("the gateway notices", || names.map(|name| site.counters()[name]) == gauges);
     };

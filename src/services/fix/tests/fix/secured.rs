@@ -9,13 +9,13 @@ use tokio_rustls::rustls::pki_types::{CertificateDer, ServerName};
 use tokio_rustls::rustls::{ClientConfig, ClientConnection, RootCertStore, StreamOwned, crypto};
 
 use crate::Broker;
-use crate::site::{SESSIONS, Site};
+use crate::site::{FixVenue, SESSIONS};
 
 const FIRST: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../../tests/tls");
 const RENEWED: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/tls");
 
 /// Logs on as a broker that trusts only the certificate in the directory `trusted`.
-fn log_on(site: &Site, trusted: &str, comp_id: &str, port: &str) -> Broker {
+fn log_on(site: &FixVenue, trusted: &str, comp_id: &str, port: &str) -> Broker {
     let mut roots = RootCertStore::empty();
     roots
         .add(CertificateDer::from_pem_file(format!("{trusted}/certificate.pem")).unwrap())
@@ -38,7 +38,8 @@ fn log_on(site: &Site, trusted: &str, comp_id: &str, port: &str) -> Broker {
 #[test]
 fn a_broker_trades_over_tls_and_not_without_it() {
     let [certificate, key] = ["certificate.pem", "key.pem"].map(|name| format!("{FIRST}/{name}"));
-    let site = Site::with(&format!("fix.tls_certificate = '{certificate}'\nfix.tls_key = '{key}'"));
+    let site =
+        FixVenue::with(&format!("fix.tls_certificate = '{certificate}'\nfix.tls_key = '{key}'"));
     let mut broker = log_on(&site, FIRST, "ALFA", "ALFA01");
     broker.enter("a", "1", "1", "24.00");
     assert_eq!(broker.receive().all([150, 11]), ["0", "a"]);
@@ -52,7 +53,7 @@ fn a_broker_trades_over_tls_and_not_without_it() {
 #[test]
 fn a_renewed_certificate_is_used_once_its_key_is_there_too() {
     // A venue's node refuses such a reload before its gateway hears of it.
-    let mut site = Site::separate();
+    let mut site = FixVenue::separate();
     let [certificate, key] = ["certificate.pem", "key.pem"].map(|name| site.venue.path(name));
     fs::copy(format!("{FIRST}/certificate.pem"), &certificate).unwrap();
     fs::copy(format!("{FIRST}/key.pem"), &key).unwrap();

@@ -7,14 +7,14 @@ use rialto_site::fix::now;
 use rialto_site::{connect, eventually};
 
 use crate::Broker;
-use crate::site::Site;
+use crate::site::FixVenue;
 
 const BOOK: [(u32, &str); 7] =
     [(262, "m"), (263, "0"), (264, "0"), (267, "1"), (269, "0"), (146, "1"), (55, "ACME")];
 
 #[test]
 fn a_broker_recovers_by_next_expected_and_resets_inside_its_session() {
-    let site = Site::new();
+    let site = FixVenue::new();
     for (version, comp_id, port) in
         [("FIX.4.4", "ALFA", "ALFA01"), ("FIXT.1.1", "ALFA50", "ALFA02")]
     {
@@ -50,7 +50,7 @@ fn a_broker_recovers_by_next_expected_and_resets_inside_its_session() {
 
 #[test]
 fn a_message_that_is_too_long_is_rejected_once() {
-    let site = Site::new();
+    let site = FixVenue::new();
     let mut broker = site.alfa50();
     broker.order("long", &[(58, &"x".repeat(300_000))]);
     assert_eq!(broker.receive().all([35, 45, 371]), ["3", "2", "9"]);
@@ -63,7 +63,7 @@ fn a_message_that_is_too_long_is_rejected_once() {
 #[test]
 fn a_basket_of_orders_does_not_end_the_session() {
     const ORDERS: u64 = 20_000;
-    let site = Site::new();
+    let site = FixVenue::new();
     let mut stream = connect(site.address).unwrap();
     let mut broker = Broker::over(Box::new(stream.try_clone().unwrap()), "FIX.4.4", "ALFA");
     broker.send_logon(&site.secret("ALFA01"), &[]);
@@ -86,7 +86,7 @@ fn a_basket_of_orders_does_not_end_the_session() {
 
 #[test]
 fn the_message_log_has_both_directions_and_no_password() {
-    let site = Site::with("fix.message_log_mib = 1");
+    let site = FixVenue::with("fix.message_log_mib = 1");
     let mut broker = site.alfa();
     broker.enter("a", "1", "1", "24.00");
     broker.receive();

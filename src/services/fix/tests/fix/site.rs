@@ -55,7 +55,7 @@ version = \"FIX.4.4\"
 networks = [\"127.0.0.1\"]
 ";
 
-pub(crate) struct Site {
+pub(crate) struct FixVenue {
     /// The gateway, if it is no companion.
     separate: Option<Running>,
     /// Where the gateway accepts sessions.
@@ -70,7 +70,7 @@ pub(crate) fn in_venue(sessions: &str) -> String {
     sessions.replace("[[session]]", "[[fix.session]]")
 }
 
-impl Site {
+impl FixVenue {
     pub(crate) fn new() -> Self {
         Self::with("")
     }

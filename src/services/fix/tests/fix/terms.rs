@@ -8,7 +8,7 @@ use rialto::types::Nanos;
 use rialto::types::event::{Event, Replaced};
 use rialto_site::fix::{buy, cancel, now, replace, status, time};
 
-use crate::site::Site;
+use crate::site::FixVenue;
 use crate::trading::beta_offers;
 
 fn last_replace(events: &Path) -> Replaced {
@@ -25,7 +25,7 @@ fn last_replace(events: &Path) -> Replaced {
 
 #[test]
 fn fill_or_kill_never_fills_in_part_and_a_plain_market_order_trades() {
-    let site = Site::new();
+    let site = FixVenue::new();
     let mut broker = site.alfa();
     beta_offers(&site, 1);
     let killed = broker.ask(buy("all", 100, "25") + " 59=4 110=10");
@@ -38,7 +38,7 @@ fn fill_or_kill_never_fills_in_part_and_a_plain_market_order_trades() {
 
 #[test]
 fn a_replace_keeps_the_terms_that_it_does_not_name() {
-    let site = Site::new();
+    let site = FixVenue::new();
     let mut broker = site.alfa();
     let expires = time(Nanos(real_time().0 + 3_600_000_000_000));
     let order =
@@ -63,7 +63,7 @@ fn a_replace_keeps_the_terms_that_it_does_not_name() {
 
 #[test]
 fn busted_shares_leave_the_order_and_corrections_name_the_report_before_them() {
-    let site = Site::new();
+    let site = FixVenue::new();
     let mut broker = site.alfa();
     beta_offers(&site, 1);
     broker.ask(buy("a", 100, "25"));
@@ -89,7 +89,7 @@ fn busted_shares_leave_the_order_and_corrections_name_the_report_before_them() {
 fn the_usual_tags_and_spellings_are_accepted() {
     const PARTIES: &str = " 453=2 448=A 447=D 452=1 448=B 447=D 452=11 802=1 523=desk 803=1";
     const INSTRUMENT: &str = " 48=US0000000000 22=4 207=XRLT 167=CS 526=ours";
-    let site = Site::new();
+    let site = FixVenue::new();
     for (mut broker, id) in [(site.alfa(), "a"), (site.alfa50(), "b")] {
         let usual = format!("{PARTIES}{INSTRUMENT} 50=trader 115=CLIENT 116=desk");
         let harmless = "21=3 18=1 63=0 128=XRLT 529=1 581=1 100=XRLT 114=N 528=A";
@@ -119,7 +119,7 @@ fn the_usual_tags_and_spellings_are_accepted() {
 
 #[test]
 fn no_answer_repeats_a_value_that_is_not_valid_fix() {
-    let site = Site::new();
+    let site = FixVenue::new();
     for mut broker in [site.alfa(), site.alfa50()] {
         for (request, tag, reason) in [
             ("D 11=a 54=Z 38=1 40=1".to_owned(), "54", "5"),
@@ -145,7 +145,7 @@ fn no_answer_repeats_a_value_that_is_not_valid_fix() {
 
 #[test]
 fn the_drop_copy_has_the_rejects_of_the_exchange() {
-    let site = Site::new();
+    let site = FixVenue::new();
     let (mut broker, mut copies) = (site.alfa(), site.copies());
     let reject = broker.ask(buy("large", 900_000, "24"));
     let (copy, same) = (copies.receive(), [17, 150, 11, 55, 38, 103, 58]);
@@ -159,7 +159,7 @@ fn the_drop_copy_has_the_rejects_of_the_exchange() {
 
 #[test]
 fn a_mass_status_lists_the_open_orders_after_all_earlier_requests() {
-    let site = Site::new();
+    let site = FixVenue::new();
     let (mut first, mut second) = (site.alfa(), site.alfa50());
     let mut copies = site.copies();
     for (broker, id) in [(&mut first, "a"), (&mut second, "b")] {

@@ -3,17 +3,17 @@
 use rialto_site::fix::now;
 
 use crate::Broker;
-use crate::site::Site;
+use crate::site::FixVenue;
 
 /// Has BETA offer 60 ACME at 25.00 over OUCH, with this order number.
-pub(crate) fn beta_offers(site: &Site, number: u32) {
+pub(crate) fn beta_offers(site: &FixVenue, number: u32) {
     let mut beta = site.venue.broker("BETA01");
     beta.next_ref = number;
     beta.sells(60, "ACME", "25.00");
     beta.hears();
 }
 
-fn trade(site: &Site, mut broker: Broker, round: u32) {
+fn trade(site: &FixVenue, mut broker: Broker, round: u32) {
     // The account is the same in each round, and takes an id once.
     let ids = ["one", "two", "three", "four", "five"].map(|id| format!("{id}-{round}"));
     let [one, two, three, four, five] = ids.each_ref().map(String::as_str);
@@ -57,7 +57,7 @@ fn trade(site: &Site, mut broker: Broker, round: u32) {
 #[test]
 fn orders_are_entered_replaced_canceled_and_filled_in_both_versions() {
     for settings in ["", "fix.spin = true"] {
-        let site = Site::with(settings);
+        let site = FixVenue::with(settings);
         trade(&site, site.alfa(), 1);
         trade(&site, site.alfa50(), 2);
     }
@@ -65,7 +65,7 @@ fn orders_are_entered_replaced_canceled_and_filled_in_both_versions() {
 
 #[test]
 fn what_is_refused_has_its_reason() {
-    let site = Site::new();
+    let site = FixVenue::new();
     let mut broker = site.alfa();
     let limit = |price| vec![(54, "1"), (38, "100"), (40, "2"), (44, price)];
     for (terms, reason, words) in [
@@ -105,7 +105,7 @@ fn what_is_refused_has_its_reason() {
 
 #[test]
 fn all_orders_are_canceled_at_once_and_the_firm_s_copies_tell_of_it() {
-    let site = Site::new();
+    let site = FixVenue::new();
     let mut copies = site.copies();
     let mut broker = site.alfa();
     for id in ["a", "b", "c"] {
