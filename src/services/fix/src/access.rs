@@ -16,12 +16,12 @@ use rialto_protocol::types::{DisconnectPolicy, PortKind, PortName, PortSecret, S
 use rialto_protocol::wire::inquiry::is_back_off;
 use rialto_protocol::wire::soup::LoginReject;
 use rialto_runtime::sync::lock;
-use tokio::sync::{Notify, mpsc};
+use tokio::sync::Notify;
 use tokio::task::spawn_blocking;
 use tokio::time::timeout;
 
-use crate::ouch_link::OuchLink;
-use crate::requests::RequestKey;
+use crate::ouch_sender::{OuchSender, Wakeups};
+
 use crate::session::Session;
 
 /// How long a password that the node has refused is not submitted again. A broker that retries an
@@ -35,7 +35,7 @@ pub(crate) type Verifier = Option<[u8; 32]>;
 
 #[derive(Debug, Default)]
 pub(crate) struct Access {
-    state: Mutex<State>,
+    state: Mutex<AccessState>,
     /// Empty while the port is not defined.
     kind: OnceLock<Option<PortKind>>,
     /// Held while the node is asked, so that the next logon benefits from the answer.
@@ -45,14 +45,21 @@ pub(crate) struct Access {
 }
 
 #[derive(Debug, Default)]
-struct State {
+struct AccessState {
     verifier: Verifier,
     keeps_orders: bool,
     /// From the secrets file, or from the last logon.
     secret: Option<PortSecret>,
     /// Whether the node has accepted `secret` under this verifier.
     is_confirmed: bool,
-    refused: Option<(PortSecret, Instant)>,
+    refused: Option<RefusedSecret>,
+}
+
+/// The last secret that the node has refused.
+#[derive(Debug)]
+struct RefusedSecret {
+    secret: PortSecret,
+    at: Instant,
 }
 
 /// Why a password is not accepted.
@@ -93,7 +100,8 @@ impl Access {
         self.learn_kind(port);
         let mut state = lock(&self.state);
         if state.verifier.replace(port.verifier) != Some(port.verifier) {
-            (state.is_confirmed, state.refused) = (false, None);
+            state.is_confirmed = false;
+            state.refused = None;
         }
         state.keeps_orders =
             DisconnectPolicy::from_byte(port.disconnect) == Some(DisconnectPolicy::Keep);
@@ -137,7 +145,8 @@ impl Access {
     /// Unless `is_log_live`, the verifier may be outdated, so the node is asked first.
     pub(crate) async fn verify(
         &self,
-        (exchange, port): (SocketAddr, PortName),
+        exchange: SocketAddr,
+        port: PortName,
         password: &str,
         is_log_live: bool,
     ) -> Result<Verifier, Denial> {
@@ -147,8 +156,8 @@ impl Access {
             let state = lock(&self.state);
             let known = state.secret.as_ref().filter(|_| state.is_confirmed);
             let is_known = known.map(|secret| is_same(secret, &password));
-            let is_refused = state.refused.as_ref().is_some_and(|(secret, since)| {
-                is_same(secret, &password) && since.elapsed() < REFUSAL_MEMORY
+            let is_refused = state.refused.as_ref().is_some_and(|refused| {
+                is_same(&refused.secret, &password) && refused.at.elapsed() < REFUSAL_MEMORY
             });
             match is_known {
                 Some(true) if is_log_live => return Ok(state.verifier),
@@ -159,10 +168,10 @@ impl Access {
         };
         // A login to a session that does not exist is checked and then refused. Unlike a real one,
         // it neither replaces the port's OUCH session nor enters the log.
-        let (credentials, none) = (credentials(port, &password), SessionId::new("FIX LOGON"));
+        let credentials = credentials(port, &password);
         let login = spawn_blocking(move || {
-            let none = none.expect("ten characters fit");
-            SessionClient::login_by(Protocol::Soup, exchange, credentials, none, 0, ANSWER_MAX)
+            let none = SessionId::new("FIX LOGON").expect("ten characters fit");
+            SessionClient::login_asking(Protocol::Soup, exchange, credentials, none, 0, ANSWER_MAX)
         });
         let login = login.await.map_err(|error| Denial::Unverified(error.to_string()))?;
         let verdict = verdict(login.as_ref().map(|_| ()));
@@ -178,12 +187,15 @@ impl Access {
         let mut state = lock(&self.state);
         match verdict {
             _ if state.verifier != verifier => {}
-            Ok(()) => (state.secret, state.is_confirmed) = (Some(secret.clone()), true),
+            Ok(()) => {
+                state.secret = Some(secret.clone());
+                state.is_confirmed = true;
+            }
             Err(Denial::Wrong) => {
                 if state.secret.take_if(|known| is_same(known, secret)).is_some() {
                     state.is_confirmed = false;
                 }
-                state.refused = Some((secret.clone(), Instant::now()));
+                state.refused = Some(RefusedSecret { secret: secret.clone(), at: Instant::now() });
             }
             Err(Denial::Unverified(_)) => {}
         }
@@ -215,7 +227,7 @@ impl Access {
 impl Session {
     /// Whether the port is to be logged in and is not.
     pub(crate) fn awaits_login(&self) -> bool {
-        self.wants_port() && self.access.login().is_some() && !self.is_up.load(Ordering::Relaxed)
+        self.wants_port() && self.access.login().is_some() && !self.ouch.is_up()
     }
 }
 
@@ -225,20 +237,21 @@ impl Session {
 /// cancel the port's orders.
 pub(crate) async fn keep_logged_in(
     session: Arc<Session>,
-    mut queue: mpsc::Receiver<RequestKey>,
+    mut wakeups: Wakeups,
     exchange: SocketAddr,
 ) {
-    let (access, is_up) = (&session.access, &session.is_up);
+    let access = &session.access;
+    let is_up = &session.ouch.is_up;
     while !session.is_removed() {
         let login = access.login();
         let Some((secret, verifier)) = login.as_ref().filter(|_| session.wants_port()) else {
             access.await_change().await;
             continue;
         };
-        let (credentials, link) =
-            (credentials(session.settings.port, secret), OuchLink(Arc::clone(&session)));
+        let credentials = credentials(session.settings.port, secret);
+        let sender = OuchSender { session: Arc::clone(&session) };
         let mut ouch =
-            ReconnectingSession::new(exchange, credentials, link, queue, Arc::clone(is_up));
+            ReconnectingSession::new(exchange, credentials, sender, wakeups, Arc::clone(is_up));
         let is_wanted =
             || session.wants_port() && (is_up.load(Ordering::Relaxed) || access.login() == login);
         tokio::select! {
@@ -246,7 +259,7 @@ pub(crate) async fn keep_logged_in(
             () = async { while is_wanted() { access.await_change().await } } => {}
         }
         is_up.store(false, Ordering::Relaxed);
-        queue = ouch.into_jobs();
+        wakeups = ouch.into_jobs();
         if access.login().is_none() {
             let port = session.settings.port;
             tracing::warn!("{port}: the node refuses the secret; waiting for the broker's logon");

@@ -10,6 +10,7 @@ pub(crate) struct CommandIds {
     /// Before the frames of the last reject. Rejects come in the order of the log, so no earlier
     /// frame is read twice.
     commands: Reader,
+    /// Whether `commands` is there. After an error it is not.
     is_placed: bool,
 }
 

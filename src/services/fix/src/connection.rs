@@ -21,10 +21,12 @@ use tokio::time::{sleep, timeout};
 use crate::access::Verifier;
 use crate::counters::COUNTS;
 use crate::encode;
-use crate::fields::flag;
+use crate::fields::{flag, seq_num_of};
 use crate::message_log::MessageLog;
-use crate::protocol::{Now, Protocol};
+use crate::protocol::{Now, Protocol, Received};
 use crate::session::{Session, now};
+use crate::session_state::NextReport;
+use crate::tag;
 use crate::throttle::{Charge, TOO_MANY_REQUESTS};
 use crate::wire::{Framed, Inbound, OutboundMessage, next_frame};
 
@@ -42,21 +44,25 @@ const LINGER: Duration = Duration::from_secs(1);
 /// expects no answer to a duplicate, so a Logout right after it is answered first.
 const RESEND_PAUSE: Duration = Duration::from_millis(100);
 
-/// A handle by which market data is sent over a connection. It is never resent.
+/// A handle by which other tasks send market data over a connection, or end it.
 #[derive(Clone, Debug)]
 pub(crate) struct Connection(Arc<Shared>);
 
 #[derive(Debug)]
 struct Shared {
+    /// It is taken before the market state: see the [lock order](crate::session).
     protocol: Mutex<Protocol>,
+    /// Wakes the writer.
     has_output: Arc<Notify>,
+    /// Notified at each turn of the writer.
     has_room: Notify,
 }
 
 /// The connection has ended.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Closed;
+pub(crate) struct ConnectionClosed;
 
+/// The present, by both clocks.
 pub(crate) fn moment() -> Now {
     Now { instant: Instant::now(), time: now() }
 }
@@ -68,17 +74,17 @@ impl Connection {
         Self(Arc::new(Shared { protocol, has_output, has_room: Notify::new() }))
     }
 
-    /// Sends a message. Waits while the broker has much left to read.
-    pub(crate) async fn send(&self, message: OutboundMessage) -> Result<(), Closed> {
+    /// Sends market data, which is never resent. Waits while the broker has much left to read.
+    pub(crate) async fn send(&self, message: OutboundMessage) -> Result<(), ConnectionClosed> {
         loop {
             let has_room = pin::pin!(self.0.has_room.notified());
             {
                 let mut protocol = self.protocol();
                 if !protocol.is_active() {
-                    return Err(Closed);
+                    return Err(ConnectionClosed);
                 }
                 if protocol.takes_market_data() {
-                    protocol.send(&message, 0, moment());
+                    protocol.send(&message, moment());
                     self.0.has_output.notify_one();
                     return Ok(());
                 }
@@ -116,16 +122,16 @@ impl Connection {
 
 /// The address and the secret with which a logon was accepted.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Grant {
+pub(crate) struct LogonGrant {
     pub(crate) address: IpAddr,
     pub(crate) verifier: Verifier,
 }
 
 /// The task of a connection.
-pub(crate) struct Driver<'a> {
+pub(crate) struct ConnectionTask<'a> {
     session: &'a Session,
     connection: &'a Connection,
-    grant: Grant,
+    grant: LogonGrant,
     /// Whether the reader waits for the broker, and not for the gateway.
     is_reading: AtomicBool,
     /// See [`RESEND_PAUSE`].
@@ -140,6 +146,7 @@ pub(crate) struct Driver<'a> {
 enum Admission {
     /// The firm is not stopped.
     Unlimited,
+    /// The message is within the limit.
     Charged,
     /// The message uses up its `MsgSeqNum`, and the application does not get it.
     Unanswered,
@@ -147,11 +154,19 @@ enum Admission {
     Refused,
 }
 
-impl<'a> Driver<'a> {
+/// Where an inbound message comes from.
+#[derive(Clone, Copy, Debug)]
+enum Source {
+    Socket,
+    /// It has waited above a gap, and is now the next in sequence.
+    Held,
+}
+
+impl<'a> ConnectionTask<'a> {
     pub(crate) const fn new(
         session: &'a Session,
         connection: &'a Connection,
-        grant: Grant,
+        grant: LogonGrant,
     ) -> Self {
         Self {
             session,
@@ -190,23 +205,13 @@ impl<'a> Driver<'a> {
     async fn read(&self, mut reader: impl AsyncRead + Unpin, mut input: Vec<u8>) -> Infallible {
         let mut since_yield = 0;
         let why = loop {
-            let mut start = 0;
-            loop {
-                match next_frame(&input[start..]) {
-                    Framed::Incomplete => break,
-                    Framed::Garbled(size) => start += size,
-                    Framed::Message(size) => {
-                        self.receive(&input[start..start + size]).await;
-                        start += size;
-                    }
-                }
-            }
-            input.drain(..start);
-            if start > 0 && self.connection.protocol().is_active() {
+            let consumed = self.receive_all(&input).await;
+            input.drain(..consumed);
+            if consumed > 0 && self.connection.protocol().is_active() {
                 self.session.on_inbound();
             }
             // The socket of a fast sender is always ready, and would starve the writer.
-            since_yield += start;
+            since_yield += consumed;
             if since_yield >= BATCH_BYTES / 2 {
                 since_yield = 0;
                 yield_now().await;
@@ -225,6 +230,21 @@ impl<'a> Driver<'a> {
         pending().await
     }
 
+    /// Handles the whole messages at the beginning of `input`. Returns the bytes that it has used.
+    async fn receive_all(&self, input: &[u8]) -> usize {
+        let mut start = 0;
+        loop {
+            match next_frame(&input[start..]) {
+                Framed::Incomplete => return start,
+                Framed::Garbled(size) => start += size,
+                Framed::Message(size) => {
+                    self.receive(&input[start..start + size]).await;
+                    start += size;
+                }
+            }
+        }
+    }
+
     /// Handles a message, and those that waited for it above a gap.
     async fn receive(&self, frame: &[u8]) {
         let Some(inbound) = Inbound::parse(frame) else { return };
@@ -232,16 +252,16 @@ impl<'a> Driver<'a> {
         if inbound.message.msg_type().is_admin() {
             COUNTS.receive(inbound.message.msg_type().as_str());
         }
-        let mut held = self.step(&inbound, Protocol::receive).await;
+        let mut held = self.handle(&inbound, Source::Socket).await;
         while let Some(frame) = held.take()
             && let Some(inbound) = Inbound::parse(&frame)
         {
-            held = self.step(&inbound, Protocol::receive_next).await;
+            held = self.handle(&inbound, Source::Held).await;
         }
     }
 
     /// Waits until there is room for a message. That of a stopped firm does not wait, because the
-    /// orders behind it would outlast the stop; the firm's limit bounds its answers instead.
+    /// orders after it would outlast the stop; the firm's limit bounds its answers instead.
     async fn admit(&self, message: &RawMessage<'_>) -> Admission {
         let session = self.session;
         let has_room = || {
@@ -261,14 +281,16 @@ impl<'a> Driver<'a> {
             None => Admission::Unanswered,
             Some(charge) if session.throttle.take(charge) => Admission::Charged,
             // Otherwise the gap that a flood has left would end each later session too.
-            Some(_) if flag(message, 43) && !message.msg_type().is_admin() => Admission::Unanswered,
+            Some(_) if flag(message, tag::POSS_DUP_FLAG) && !message.msg_type().is_admin() => {
+                Admission::Unanswered
+            }
             Some(_) => Admission::Refused,
         }
     }
 
     /// Whether a message has arrived while the firm was stopped, now or when it was held.
-    fn has_met_stop(&self, message: &RawMessage<'_>, admission: Admission) -> bool {
-        let number = || message.get_field_as(34).unwrap_or(0);
+    fn overlaps_stop(&self, message: &RawMessage<'_>, admission: Admission) -> bool {
+        let number = || seq_num_of(message);
         if admission != Admission::Unlimited {
             self.stopped_through.fetch_max(number(), Ordering::Relaxed);
             return true;
@@ -279,47 +301,31 @@ impl<'a> Driver<'a> {
 
     /// Passes a message to the protocol, and from there to the application. Returns the held
     /// message that is next.
-    async fn step(
-        &self,
-        inbound: &Inbound<'_>,
-        receive: fn(&mut Protocol, &Inbound<'_>, &Session, Now) -> bool,
-    ) -> Option<Vec<u8>> {
-        let (session, message) = (self.session, &inbound.message);
+    async fn handle(&self, inbound: &Inbound<'_>, source: Source) -> Option<Vec<u8>> {
+        let message = &inbound.message;
         let admission = self.admit(message).await;
         if admission == Admission::Refused {
-            self.connection.log_out(session, TOO_MANY_REQUESTS);
+            self.connection.log_out(self.session, TOO_MANY_REQUESTS);
             return None;
         }
-        let has_met_stop = self.has_met_stop(message, admission);
+        let overlaps_stop = self.overlaps_stop(message, admission);
         let now = moment();
-        let is_for_application = {
-            let mut protocol = self.connection.protocol();
-            let next_out = protocol.next_out();
-            let is_next = receive(&mut protocol, inbound, session, now);
-            let is_unpaid = admission == Admission::Unanswered;
-            // An invalid message gets a `Reject`, which takes room in the journal.
-            if is_unpaid && protocol.next_out() > next_out && !session.throttle.take(Charge::Query)
-            {
-                protocol.leave(TOO_MANY_REQUESTS, session, now);
-            }
-            is_next && !is_unpaid
-        };
-        let is_resent_order = *message.msg_type() == MsgType::NewOrderSingle && flag(message, 97);
-        let pause = is_resent_order.then(|| now.instant + RESEND_PAUSE);
-        let was_paused = std::mem::replace(&mut *lock(&self.paused_until), pause).is_some();
+        let received = self.pass_to_protocol(inbound, source, admission, now);
+        let was_paused = self.restart_resend_pause(message, now);
         let mut handled = Ok(());
-        if is_for_application {
+        if received == Received::ForApplication {
             COUNTS.receive(message.msg_type().as_str());
-            handled = session.on_application_message(message, has_met_stop).await;
+            handled = self.session.on_application_message(message, overlaps_stop).await;
         }
         let mut protocol = self.connection.protocol();
         if let Err(reason) = &handled {
             protocol.reject(message, reason, now);
         }
-        if !is_for_application || handled.is_err() || was_paused {
+        // The application's answers wake the writer when they are queued.
+        if received == Received::Handled || handled.is_err() || was_paused {
             self.connection.0.has_output.notify_one();
         }
-        session.session_state().mark_processed(protocol.last_in());
+        self.session.lock_state().mark_processed(protocol.last_in());
         let held = protocol.next_held();
         if held.is_none() && !protocol.has_gap() {
             self.stopped_through.store(0, Ordering::Relaxed);
@@ -327,74 +333,117 @@ impl<'a> Driver<'a> {
         held
     }
 
+    fn pass_to_protocol(
+        &self,
+        inbound: &Inbound<'_>,
+        source: Source,
+        admission: Admission,
+        now: Now,
+    ) -> Received {
+        let session = self.session;
+        let mut protocol = self.connection.protocol();
+        let next_out = protocol.next_out();
+        let received = match source {
+            Source::Socket => protocol.receive(inbound, session, now),
+            Source::Held => protocol.receive_next(inbound, session, now),
+        };
+        if admission != Admission::Unanswered {
+            return received;
+        }
+        // An invalid message still gets a `Reject`, which takes room in the journal.
+        let has_answered = protocol.next_out() > next_out;
+        if has_answered && !session.throttle.take(Charge::Query) {
+            protocol.leave(TOO_MANY_REQUESTS, session, now);
+        }
+        Received::Handled
+    }
+
+    /// Each message ends a [`RESEND_PAUSE`], and a resent order begins one. Returns whether there
+    /// was one.
+    fn restart_resend_pause(&self, message: &RawMessage<'_>, now: Now) -> bool {
+        let is_resent_order =
+            *message.msg_type() == MsgType::NewOrderSingle && flag(message, tag::POSS_RESEND);
+        let pause = is_resent_order.then(|| now.instant + RESEND_PAUSE);
+        std::mem::replace(&mut *lock(&self.paused_until), pause).is_some()
+    }
+
     /// Writes the output until the connection is closed.
     async fn write(&self, mut writer: impl AsyncWrite + Unpin) -> io::Result<()> {
-        let (mut bytes, mut marked_event) = (Vec::new(), None);
+        let mut bytes = Vec::new();
+        // Known from the first turn in which reports may be sent.
+        let mut poss_resend_through = None;
         loop {
             let now = moment();
             let is_closed = {
                 let mut protocol = self.connection.protocol();
                 let is_paused = lock(&self.paused_until).is_some_and(|end| now.instant < end);
                 if protocol.takes_reports() && !is_paused {
-                    // Not earlier, because a takeover knows its notice only now.
-                    let marked_event = *marked_event.get_or_insert_with(|| {
-                        let (notice, marked_event) = self.session.journal.loss();
-                        if let Some(notice) = notice {
-                            protocol.send(&news(&notice), 0, now);
-                        }
-                        marked_event
-                    });
-                    self.add_reports(&mut protocol, marked_event, now);
+                    let through = *poss_resend_through
+                        .get_or_insert_with(|| self.begin_reports(&mut protocol, now));
+                    self.add_reports(&mut protocol, through, now);
                 }
+                // This journals the output, so no byte leaves that a resend could not repeat.
                 protocol.flush(self.session, &mut bytes, now);
                 self.connection.0.has_room.notify_waiters();
                 protocol.is_closed()
             };
+            // In a venue, the session's mark must cover the messages before they leave.
             while !bytes.is_empty() && !self.session.may_send() {
                 sleep(BACKPRESSURE_POLL).await;
             }
             self.session.log_messages(|log| log.outbound(&bytes, now.time));
-            let mut rest = &bytes[..];
-            while !rest.is_empty() {
-                match unless_reset(timeout(WRITE_TIMEOUT, writer.write(rest)).await?, rest.len())? {
-                    0 => return Err(io::ErrorKind::WriteZero.into()),
-                    size => rest = &rest[size..],
-                }
-            }
+            write_all(&mut writer, &bytes).await?;
             if is_closed {
                 return writer.flush().await;
-            } else if bytes.is_empty() {
-                self.connection.0.has_output.notified().await;
-            } else {
-                unless_reset(timeout(WRITE_TIMEOUT, writer.flush()).await?, ())?;
-                if bytes.len() >= BATCH_BYTES {
-                    // A backlog of reports must not keep the worker from cancels.
-                    yield_now().await;
-                }
-                bytes.clear();
             }
+            if bytes.is_empty() {
+                self.connection.0.has_output.notified().await;
+                continue;
+            }
+            unless_reset(timeout(WRITE_TIMEOUT, writer.flush()).await?, ())?;
+            if bytes.len() >= BATCH_BYTES {
+                // A backlog of reports must not keep the worker from cancels.
+                yield_now().await;
+            }
+            bytes.clear();
         }
     }
 
-    /// Moves a batch of reports from the outbox to the output.
-    fn add_reports(&self, protocol: &mut Protocol, marked_event: u64, now: Now) {
+    /// Sends the notice of a loss, if there is one; a takeover knows it only now. Returns the last
+    /// event whose report the broker may already have.
+    fn begin_reports(&self, protocol: &mut Protocol, now: Now) -> u64 {
+        if let Some(notice) = self.session.journal.notice() {
+            protocol.send(&news(&notice), now);
+        }
+        self.session.journal.poss_resend_through()
+    }
+
+    /// Moves a batch of reports from the outbox to the output. Those of the events up to
+    /// `poss_resend_through` get `PossResend`.
+    fn add_reports(&self, protocol: &mut Protocol, poss_resend_through: u64, now: Now) {
         let mut bytes = 0;
         while bytes < BATCH_BYTES {
-            let mut state = self.session.session_state();
-            let Some((report, is_doubted)) = state.next_report() else {
+            let mut state = self.session.lock_state();
+            let Some(NextReport { report, may_be_answered_elsewhere }) = state.next_report() else {
                 drop(state);
                 if self.session.is_logout_due.swap(false, Ordering::Relaxed) {
                     protocol.leave("new trading day; log on again to continue", self.session, now);
                 }
                 return;
             };
-            let (mut message, event) = (OutboundMessage::new(report.kind()), report.event());
-            if event.map_or(is_doubted, |event| event <= marked_event) && !report.is_repeated() {
-                message.push_bool(97, true);
+            let event = report.event();
+            let may_be_known = match event {
+                Some(event) => event <= poss_resend_through,
+                None => may_be_answered_elsewhere,
+            };
+            let mut message = OutboundMessage::new(report.msg_type());
+            // A repeated report has the field already.
+            if may_be_known && !report.is_repeated() {
+                message.push_bool(tag::POSS_RESEND, true);
             }
             encode::write(report, self.session.settings.version, &mut message);
             drop(state);
-            protocol.send(&message, event.unwrap_or(0), now);
+            protocol.send_report(&message, event, now);
             bytes += message.body().len();
         }
     }
@@ -417,6 +466,18 @@ impl<'a> Driver<'a> {
     }
 }
 
+/// The time limit applies to each write, so a broker that reads slowly stays connected.
+async fn write_all(writer: &mut (impl AsyncWrite + Unpin), mut bytes: &[u8]) -> io::Result<()> {
+    while !bytes.is_empty() {
+        let written = timeout(WRITE_TIMEOUT, writer.write(bytes)).await?;
+        match unless_reset(written, bytes.len())? {
+            0 => return Err(io::ErrorKind::WriteZero.into()),
+            size => bytes = &bytes[size..],
+        }
+    }
+    Ok(())
+}
+
 /// Discards the output to a broker that has gone, so that the reader handles all that arrived
 /// before the reset. The journal has the output for the broker's resend request.
 fn unless_reset<T>(written: io::Result<T>, discarded: T) -> io::Result<T> {
@@ -429,7 +490,7 @@ fn unless_reset<T>(written: io::Result<T>, discarded: T) -> io::Result<T> {
 /// A `News` message that tells the broker of a loss.
 fn news(notice: &str) -> OutboundMessage {
     let mut news = OutboundMessage::new(MsgType::News);
-    news.push_char(61, '1').push_str(148, "Reports may be missing");
-    news.push_uint(33, 1).push_str(58, notice);
+    news.push_char(tag::URGENCY, '1').push_str(tag::HEADLINE, "Reports may be missing");
+    news.push_uint(tag::NO_LINES_OF_TEXT, 1).push_str(tag::TEXT, notice);
     news
 }

@@ -59,7 +59,8 @@ pub(crate) fn run(Args { comp_id, config, state }: &Args) -> Result<(), Failure>
         default_state(&config, config.venue())
     };
     let ask = |path: &str| {
-        let (mut stream, mut answer) = (UnixStream::connect(path)?, String::new());
+        let mut stream = UnixStream::connect(path)?;
+        let mut answer = String::new();
         stream.set_read_timeout(Some(TIMEOUT))?;
         stream.write_all(comp_id.as_bytes())?;
         stream.shutdown(Shutdown::Write)?;

@@ -16,7 +16,7 @@ use rialto_runtime::agent::real_time;
 use rialto_runtime::counters::{COUNTERS_FILE, CounterBlock, CounterFile, ErrorsFile};
 use rialto_runtime::sync::lock;
 
-use crate::orders::reject;
+use crate::rejection::reject;
 use crate::session::Session;
 
 /// A monotonic counter.
@@ -182,6 +182,19 @@ impl Latencies {
 /// The gauges: sessions logged on, OUCH sessions up, pending requests, queued reports.
 const GAUGES: [&str; 4] = ["sessions", "ports_up", "open_requests", "waiting_reports"];
 
+/// A session's part of each of the [`GAUGES`].
+fn gauges(session: &Session) -> [u64; GAUGES.len()] {
+    let backlog = session.lock_state().backlog();
+    // The reports that a session keeps for a takeover are waiting for nobody.
+    let waiting_reports = if session.stands_by() { 0 } else { backlog.reports };
+    [
+        session.is_logged_on().into(),
+        session.ouch.is_up().into(),
+        backlog.requests as u64,
+        waiting_reports as u64,
+    ]
+}
+
 /// The names of all counters, in the order of publication.
 fn names() -> [Vec<String>; 2] {
     let of = |prefix: &'static str, names: &[&str]| -> Vec<String> {
@@ -238,7 +251,7 @@ impl Files {
         if self.counts.is_due(now) {
             let mut sums = [0; GAUGES.len()];
             for session in sessions {
-                for (sum, value) in sums.iter_mut().zip(session.gauges()) {
+                for (sum, value) in sums.iter_mut().zip(gauges(session)) {
                     *sum += value;
                 }
             }

@@ -2,21 +2,35 @@
 
 use rialto_broker::ledger::{Order, Status};
 use rialto_broker::number::Scale;
+use rialto_broker::refusal;
+use rialto_protocol::types::event::Canceled;
 use rialto_protocol::types::{
-    ClientOrderId, Conditions, Lei, Liquidity, PortName, Price, RejectReason, TimeInForce,
+    CancelReason, ClientOrderId, Conditions, Lapse, Liquidity, Price, RejectReason, TimeInForce,
 };
 
 use crate::fields;
-use crate::orders::{order_type, reject, side_char};
+use crate::rejection::reject;
 use crate::report::{
-    BusinessReject, CancelReject, Echo, ExecType, Execution, MassCancelReport, OrderReject, Report,
+    BusinessReject, CancelReject, Echo, ExecType, Execution, MassCancelReport, OrdStatus,
+    OrderReject, Parties, Report,
 };
+use crate::requests::RequestIds;
 use crate::settings::Version;
+use crate::tag;
+use crate::translation::{order_type, side_char};
 use crate::wire::OutboundMessage;
 
-/// The `Symbol` and `Side` of a report without an order, which FIX requires all the same.
-pub(crate) const NO_SYMBOL: &str = "[N/A]";
-pub(crate) const UNDISCLOSED_SIDE: &str = "7";
+/// Values of `ExecRestatementReason`.
+const GT_RENEWAL: u64 = 1;
+const EXCHANGE_OPTION: u64 = 8;
+/// The `MassCancelRejectReason` "other".
+const OTHER_REASON: u64 = 99;
+
+/// The `Symbol` and `Side` of a report without an order, which FIX requires all the same. Side 7 is
+/// "undisclosed".
+pub(crate) fn no_instrument() -> Echo {
+    vec![(tag::SYMBOL, "[N/A]".to_owned()), (tag::SIDE, "7".to_owned())]
+}
 
 /// Writes the report's body fields into `message`.
 pub(crate) fn write(report: &Report, version: Version, message: &mut OutboundMessage) {
@@ -31,152 +45,163 @@ pub(crate) fn write(report: &Report, version: Version, message: &mut OutboundMes
 
 fn write_execution(execution: &Execution, version: Version, message: &mut OutboundMessage) {
     let Execution { exec_type, order, scale, text, .. } = execution;
-    let (leaves, cum_qty) = (order.leaves, order.net_executed());
+    let cum_qty = order.net_executed();
+    let RequestIds { cl_ord_id, orig_cl_ord_id } = execution.ids;
     push_echo(message, &execution.echo);
-    message.push_uint(37, order.reference.0);
-    message.push_str(17, &execution.id.text());
-    message.push_char(150, exec_type_char(*exec_type, order));
-    message.push_char(39, execution.status);
-    push_id(
-        message,
-        11,
-        if execution.request.is_none() { order.client_id } else { execution.request },
-    );
-    push_id(message, 41, execution.original);
-    message.push_uint(1, order.account.0.into());
-    message.push_str(55, &order.symbol.text());
-    message.push_char(54, side_char(order.side));
+    message.push_uint(tag::ORDER_ID, order.reference.0);
+    message.push_str(tag::EXEC_ID, &execution.stamp.exec_id.text());
+    message.push_char(tag::EXEC_TYPE, exec_type_char(*exec_type, order));
+    message.push_char(tag::ORD_STATUS, ord_status_char(execution.ord_status));
+    push_id(message, tag::CL_ORD_ID, if cl_ord_id.is_none() { order.client_id } else { cl_ord_id });
+    push_id(message, tag::ORIG_CL_ORD_ID, orig_cl_ord_id);
+    message.push_uint(tag::ACCOUNT, order.account.0.into());
+    message.push_str(tag::SYMBOL, &order.symbol.text());
+    message.push_char(tag::SIDE, side_char(order.side));
     // An open order's quantity may have been reduced.
-    let quantity = if order.end.is_none() { cum_qty + leaves } else { order.quantity };
-    message.push_uint(38, quantity.into());
+    let quantity = if order.end.is_none() { cum_qty + order.leaves } else { order.quantity };
+    message.push_uint(tag::ORDER_QTY, quantity.into());
     push_terms(message, execution);
     match *exec_type {
         ExecType::Trade { match_number, price, quantity, liquidity } => {
             push_trade(message, *scale, price, quantity);
-            message.push_uint(527, match_number.0);
+            message.push_uint(tag::SECONDARY_EXEC_ID, match_number.0);
             if let Some(liquidity) = liquidity_of(liquidity, version) {
-                message.push_char(851, liquidity);
+                message.push_char(tag::LAST_LIQUIDITY_IND, liquidity);
             }
         }
         ExecType::Busted { exec_ref_id, match_number, price, quantity }
         | ExecType::Corrected { exec_ref_id, match_number, price, quantity } => {
             push_trade(message, *scale, price, quantity);
-            message.push_str(19, &exec_ref_id.text());
-            message.push_uint(527, match_number.0);
+            message.push_str(tag::EXEC_REF_ID, &exec_ref_id.text());
+            message.push_uint(tag::SECONDARY_EXEC_ID, match_number.0);
         }
         ExecType::Restated => {
-            message.push_uint(378, 8);
+            message.push_uint(tag::EXEC_RESTATEMENT_REASON, EXCHANGE_OPTION);
         }
         ExecType::Renewed => {
-            message.push_uint(378, 1);
+            message.push_uint(tag::EXEC_RESTATEMENT_REASON, GT_RENEWAL);
         }
         ExecType::Duplicate => {
-            message.push_uint(103, reject::DUPLICATE.into());
+            message.push_uint(tag::ORD_REJ_REASON, reject::DUPLICATE.into());
         }
         _ => {}
     }
-    message.push_uint(151, leaves.into());
-    message.push_uint(14, cum_qty.into());
-    message.push_str(6, scale.average(order.value, cum_qty).as_deref().unwrap_or("0"));
-    message.push_str(60, &fields::time(execution.time));
-    if let Some(owner) = execution.copy_of {
-        push_echo(message, &parties(owner));
+    message.push_uint(tag::LEAVES_QTY, order.leaves.into());
+    message.push_uint(tag::CUM_QTY, cum_qty.into());
+    message.push_str(tag::AVG_PX, scale.average(order.value, cum_qty).as_deref().unwrap_or("0"));
+    message.push_str(tag::TRANSACT_TIME, &fields::time(execution.stamp.time));
+    if let Some(parties) = execution.copy_of {
+        push_echo(message, &party_fields(parties));
     }
-    push_text(message, text);
+    message.push_str(tag::TEXT, text);
 }
 
 /// A drop copy's parties: the port as the entering trader, and the LEI as the executing firm.
 /// Neither version's standard dictionary has a source for LEIs.
-pub(crate) fn parties((port, lei): (PortName, Option<Lei>)) -> Echo {
-    let mut fields = vec![(797, "Y".into()), (453, if lei.is_some() { "2" } else { "1" }.into())];
-    for (id, role) in [(port.text(), "36")].into_iter().chain(lei.map(|lei| (lei.text(), "1"))) {
-        fields.extend([(448, id), (447, "D".into()), (452, role.into())]);
+pub(crate) fn party_fields(Parties { port, lei }: Parties) -> Echo {
+    const ENTERING_TRADER: &str = "36";
+    const EXECUTING_FIRM: &str = "1";
+    const PROPRIETARY_CODE: &str = "D";
+    let party = |id: String, role: &str| {
+        [
+            (tag::PARTY_ID, id),
+            (tag::PARTY_ID_SOURCE, PROPRIETARY_CODE.to_owned()),
+            (tag::PARTY_ROLE, role.to_owned()),
+        ]
+    };
+    let count = if lei.is_some() { "2" } else { "1" };
+    let mut fields =
+        vec![(tag::COPY_MSG_INDICATOR, "Y".to_owned()), (tag::NO_PARTY_IDS, count.to_owned())];
+    fields.extend(party(port.text(), ENTERING_TRADER));
+    if let Some(lei) = lei {
+        fields.extend(party(lei.text(), EXECUTING_FIRM));
     }
     fields
 }
 
-fn push_terms(
-    message: &mut OutboundMessage,
-    Execution { order, conditions, protection, scale, .. }: &Execution,
-) {
-    message.push_char(40, order_type(order.price, *conditions));
-    if let Some(limit) = Some(order.price).filter(|it| *it != Price::MARKET).or(*protection) {
-        message.push_str(44, &scale.price(limit));
+fn push_terms(message: &mut OutboundMessage, execution: &Execution) {
+    let Execution { order, conditions, protection, scale, .. } = execution;
+    message.push_char(tag::ORD_TYPE, order_type(order.price, *conditions));
+    let limit = if order.price == Price::MARKET { *protection } else { Some(order.price) };
+    if let Some(limit) = limit {
+        message.push_str(tag::PRICE, &scale.price(limit));
     }
     if let Some(stop) = conditions.stop() {
-        message.push_str(99, &scale.price(stop));
+        message.push_str(tag::STOP_PX, &scale.price(stop));
     }
     match conditions.last_date {
-        0 => message.push_char(59, time_in_force(order)),
-        Conditions::NO_DATE => message.push_char(59, '1'),
-        date => message.push_char(59, '6').push_uint(432, date.into()),
+        0 => message.push_char(tag::TIME_IN_FORCE, time_in_force(order)),
+        Conditions::NO_DATE => message.push_char(tag::TIME_IN_FORCE, '1'),
+        date => message.push_char(tag::TIME_IN_FORCE, '6').push_uint(tag::EXPIRE_DATE, date.into()),
     };
 }
 
 fn push_trade(message: &mut OutboundMessage, scale: Scale, price: Price, quantity: u32) {
-    message.push_uint(32, quantity.into());
-    message.push_str(31, &scale.price(price));
+    message.push_uint(tag::LAST_QTY, quantity.into());
+    message.push_str(tag::LAST_PX, &scale.price(price));
 }
 
 fn write_order_reject(reject: &OrderReject, message: &mut OutboundMessage) {
     push_echo(message, &reject.echo);
-    message.push_str(37, "NONE");
-    message.push_str(17, &reject.id.text());
-    message.push_char(150, if reject.is_status { 'I' } else { '8' });
-    message.push_char(39, '8');
-    push_id(message, 11, reject.order);
-    message.push_uint(103, reject.reason.into());
-    message.push_uint(151, 0).push_uint(14, 0).push_uint(6, 0);
-    message.push_str(60, &fields::time(reject.time));
-    push_text(message, &reject.text);
+    message.push_str(tag::ORDER_ID, "NONE");
+    message.push_str(tag::EXEC_ID, &reject.stamp.exec_id.text());
+    message.push_char(tag::EXEC_TYPE, if reject.is_status { 'I' } else { '8' });
+    message.push_char(tag::ORD_STATUS, ord_status_char(OrdStatus::Rejected));
+    push_id(message, tag::CL_ORD_ID, reject.cl_ord_id);
+    message.push_uint(tag::ORD_REJ_REASON, reject.reason.into());
+    message.push_uint(tag::LEAVES_QTY, 0).push_uint(tag::CUM_QTY, 0).push_uint(tag::AVG_PX, 0);
+    message.push_str(tag::TRANSACT_TIME, &fields::time(reject.stamp.time));
+    message.push_str(tag::TEXT, &reject.text);
 }
 
 fn write_cancel_reject(reject: &CancelReject, message: &mut OutboundMessage) {
     if reject.is_repeated {
-        message.push_bool(97, true);
+        message.push_bool(tag::POSS_RESEND, true);
     }
     if reject.order.is_none() {
-        message.push_str(37, "NONE");
+        message.push_str(tag::ORDER_ID, "NONE");
     } else {
-        message.push_uint(37, reject.order.0);
+        message.push_uint(tag::ORDER_ID, reject.order.0);
     }
-    push_id(message, 11, reject.request);
-    push_id(message, 41, reject.original);
-    message.push_char(39, reject.status);
-    message.push_char(434, if reject.is_replace { '2' } else { '1' });
-    message.push_uint(102, reject.reason.into());
-    message.push_str(60, &fields::time(reject.time));
-    push_text(message, &reject.text);
+    push_id(message, tag::CL_ORD_ID, reject.ids.cl_ord_id);
+    push_id(message, tag::ORIG_CL_ORD_ID, reject.ids.orig_cl_ord_id);
+    message.push_char(tag::ORD_STATUS, ord_status_char(reject.ord_status));
+    message.push_char(tag::CXL_REJ_RESPONSE_TO, if reject.is_replace { '2' } else { '1' });
+    message.push_uint(tag::CXL_REJ_REASON, reject.reason.into());
+    message.push_str(tag::TRANSACT_TIME, &fields::time(reject.time));
+    message.push_str(tag::TEXT, &reject.text);
 }
 
 fn write_mass_cancel(report: &MassCancelReport, version: Version, message: &mut OutboundMessage) {
     let id = if report.event == 0 { "NONE".to_owned() } else { report.event.to_string() };
     if report.is_repeated {
-        message.push_bool(97, true);
+        message.push_bool(tag::POSS_RESEND, true);
     }
-    push_id(message, 11, report.request);
-    message.push_str(37, &id);
+    push_id(message, tag::CL_ORD_ID, report.cl_ord_id);
+    message.push_str(tag::ORDER_ID, &id);
     if version == Version::Fix50Sp2 {
-        message.push_str(1369, &id);
+        message.push_str(tag::MASS_ACTION_REPORT_ID, &id);
     }
-    message.push_char(530, report.kind.into());
+    message.push_char(tag::MASS_CANCEL_REQUEST_TYPE, report.request_type.into());
     if let Some(count) = report.affected {
-        message.push_char(531, report.kind.into()).push_uint(533, count.into());
+        message
+            .push_char(tag::MASS_CANCEL_RESPONSE, report.request_type.into())
+            .push_uint(tag::TOTAL_AFFECTED_ORDERS, count.into());
     } else {
-        message.push_char(531, '0').push_uint(532, 99);
+        message
+            .push_char(tag::MASS_CANCEL_RESPONSE, '0')
+            .push_uint(tag::MASS_CANCEL_REJECT_REASON, OTHER_REASON);
     }
-    message.push_str(60, &fields::time(report.time));
-    push_text(message, &report.text);
+    message.push_str(tag::TRANSACT_TIME, &fields::time(report.time));
+    message.push_str(tag::TEXT, &report.text);
 }
 
 fn write_business_reject(reject: &BusinessReject, message: &mut OutboundMessage) {
-    message.push_uint(45, reject.ref_seq_num);
-    message.push_str(372, &reject.kind);
-    if !reject.id.is_empty() {
-        message.push_str(379, &reject.id);
-    }
-    message.push_uint(380, reject.reason.into());
-    push_text(message, &reject.text);
+    message.push_uint(tag::REF_SEQ_NUM, reject.ref_seq_num);
+    message.push_str(tag::REF_MSG_TYPE, &reject.ref_msg_type);
+    message.push_str(tag::BUSINESS_REJECT_REF_ID, &reject.ref_id);
+    message.push_uint(tag::BUSINESS_REJECT_REASON, reject.reason.into());
+    message.push_str(tag::TEXT, &reject.text);
 }
 
 fn push_echo(message: &mut OutboundMessage, echo: &Echo) {
@@ -188,12 +213,6 @@ fn push_echo(message: &mut OutboundMessage, echo: &Echo) {
 fn push_id(message: &mut OutboundMessage, tag: u32, id: ClientOrderId) {
     if !id.is_none() {
         message.push_str(tag, &id.to_string());
-    }
-}
-
-fn push_text(message: &mut OutboundMessage, text: &str) {
-    if !text.is_empty() {
-        message.push_str(58, text);
     }
 }
 
@@ -213,31 +232,29 @@ fn exec_type_char(exec_type: ExecType, order: &Order) -> char {
     }
 }
 
-/// An `OrdStatus`.
-pub(crate) fn order_status(order: &Order) -> char {
-    match order.status() {
-        // Busted shares do not return to the order, so it counts as canceled.
-        Status::Filled if order.busted > 0 => '4',
-        Status::PartiallyFilled if order.net_executed() == 0 => '0',
-        Status::New => '0',
-        Status::PartiallyFilled => '1',
-        Status::Filled => '2',
-        // Reports show the last order of a chain, never one that was replaced.
-        Status::Canceled | Status::Replaced => '4',
-        Status::Expired => 'C',
+const fn ord_status_char(status: OrdStatus) -> char {
+    match status {
+        OrdStatus::New => '0',
+        OrdStatus::PartiallyFilled => '1',
+        OrdStatus::Filled => '2',
+        OrdStatus::Canceled => '4',
+        OrdStatus::PendingCancel => '6',
+        OrdStatus::Rejected => '8',
+        OrdStatus::PendingNew => 'A',
+        OrdStatus::Expired => 'C',
     }
 }
 
+/// The `TimeInForce` of an order that does not outlast its day.
 fn time_in_force(order: &Order) -> char {
     match (order.cross, TimeInForce::from_byte(order.time_in_force)) {
+        // At the opening, also of the auction that ends a halt.
         (b'O' | b'H', _) => '2',
+        // At the close.
         (b'C', _) => '7',
         (_, Some(TimeInForce::ImmediateOrCancel)) => {
-            if order.min_quantity == order.asked_quantity {
-                '4'
-            } else {
-                '3'
-            }
+            // Fill or kill is an immediate order whose minimum is all of it.
+            if order.min_quantity == order.asked_quantity { '4' } else { '3' }
         }
         (_, Some(TimeInForce::GoodTillTime)) => '6',
         _ => '0',
@@ -276,4 +293,29 @@ pub(crate) fn order_reject_reason(number: u16) -> u32 {
     ];
     let known = REASONS.iter().find(|(reason, _)| reason.code() == number);
     known.map_or(reject::OTHER, |(_, reason)| *reason)
+}
+
+/// The `Text` of the report of a cancel.
+pub(crate) fn cancel_text(event: &Canceled) -> &'static str {
+    match CancelReason::from_byte(event.reason) {
+        Some(CancelReason::User) => "canceled on request",
+        Some(CancelReason::ImmediateOrCancel) => "there was no more to trade with at once",
+        Some(CancelReason::Timeout) => "ExpireTime(126) reached",
+        Some(CancelReason::Supervisory) => {
+            "supervisory cancel: the port disconnected, or the account no longer covers the order"
+        }
+        Some(CancelReason::Regulatory) => {
+            "regulatory cancel: the account may no longer enter this order"
+        }
+        Some(CancelReason::SelfMatch) => "self-match prevention",
+        Some(CancelReason::Closed) => "the market closed",
+        Some(CancelReason::Halted) => "the instrument was halted",
+        Some(CancelReason::PostOnly) => "post-only order would have taken liquidity",
+        Some(CancelReason::Cross) => "not filled in its auction",
+        Some(CancelReason::Collars) => "the auction price was outside the collar",
+        None if event.reject_code() != 0 => refusal::reason(event.reject_code()).1,
+        Some(CancelReason::System) | None => {
+            Lapse::from_byte(event.reason).map_or("canceled by the exchange", Lapse::text)
+        }
+    }
 }

@@ -8,8 +8,8 @@ use jiff::civil::DateTime;
 use jiff::tz::TimeZone;
 use rialto_protocol::types::Nanos;
 
-/// The field delimiter.
-const SOH: u8 = 1;
+use crate::tag;
+use crate::wire::SOH;
 
 /// The value of the first field with this tag in an encoded message.
 pub(crate) fn value_of(message: &[u8], tag: u32) -> Option<&[u8]> {
@@ -57,6 +57,11 @@ pub(crate) fn time_of(text: &str) -> Option<Nanos> {
 /// The value of a field; `None` if it is absent.
 pub(crate) fn text<'a>(message: &RawMessage<'a>, tag: u32) -> Option<&'a str> {
     message.get_field_str(tag)
+}
+
+/// The `MsgSeqNum`; 0 if it is absent or no number.
+pub(crate) fn seq_num_of(message: &RawMessage<'_>) -> u64 {
+    message.get_field_as(tag::MSG_SEQ_NUM).unwrap_or(0)
 }
 
 /// Whether a Boolean field is `Y`.

@@ -22,12 +22,12 @@ use tokio::task::{JoinSet, spawn_blocking};
 use crate::Failure;
 use crate::access::keep_logged_in;
 use crate::journal::Journal;
-use crate::log_follower::{self, Followers, LogFollower, Stop};
+use crate::log_follower::{self, Exit, Followers, LogFollower, Opening};
 use crate::message_log::MessageLog;
+use crate::ouch_sender::Wakeups;
 use crate::outbox::Outbox;
-use crate::recovery::{self, CursorFile, Stored};
-use crate::requests::RequestKey;
-use crate::session::Session;
+use crate::recovery::{self, CursorFile, StoredCursor};
+use crate::session::{Parts, Session};
 use crate::session_state::SessionState;
 use crate::settings::{self, Policy, Settings};
 use crate::takeover::{Host, Seat};
@@ -88,7 +88,7 @@ pub(crate) struct Gateway {
     cursor_file: Arc<CursorFile>,
     sessions: Mutex<Arc<[Arc<Session>]>>,
     /// Gets the reason why a log follower has ended, which ends the gateway.
-    stops: mpsc::UnboundedSender<Stop>,
+    exits: mpsc::UnboundedSender<Exit>,
 }
 
 /// Sessions that share their log followers.
@@ -96,22 +96,28 @@ pub(crate) struct Gateway {
 /// A follower keeps only the orders of its sessions' firms. So sessions that a reload adds get
 /// their own, which read the trading day again.
 struct Opened {
-    sessions: Vec<(Arc<Session>, mpsc::Receiver<RequestKey>)>,
+    sessions: Vec<OpenedSession>,
     followers: Followers,
 }
 
+struct OpenedSession {
+    session: Arc<Session>,
+    wakeups: Wakeups,
+}
+
 impl Gateway {
-    /// Opens the sessions, and returns once they follow the log. `stops` is told when they no
+    /// Opens the sessions, and returns once they follow the log. `exits` is told when they no
     /// longer do.
     pub(crate) async fn start(
         options: Options,
         configured: Configured,
         stop: Arc<AtomicBool>,
-        stops: mpsc::UnboundedSender<Stop>,
-    ) -> Result<Arc<Self>, Stop> {
+        exits: mpsc::UnboundedSender<Exit>,
+    ) -> Result<Arc<Self>, Exit> {
         let (cursor_file, stored) = CursorFile::open(&options.state)?;
-        let (cursor_file, sessions) = (Arc::new(cursor_file), Mutex::default());
-        let gateway = Arc::new(Self { options, stop, cursor_file, sessions, stops });
+        let cursor_file = Arc::new(cursor_file);
+        let sessions = Mutex::default();
+        let gateway = Arc::new(Self { options, stop, cursor_file, sessions, exits });
         gateway.apply(configured, Some(stored)).await?;
         if let Some(host) = &gateway.options.host {
             host.start(Arc::clone(&gateway))?;
@@ -147,7 +153,7 @@ impl Gateway {
     }
 
     /// Reads the sessions file and the secrets file again. A fault in them changes nothing.
-    pub(crate) async fn reload(self: &Arc<Self>) -> Result<(), Stop> {
+    pub(crate) async fn reload(self: &Arc<Self>) -> Result<(), Exit> {
         self.apply(self.options.read()?, None).await
     }
 
@@ -155,9 +161,10 @@ impl Gateway {
     async fn apply(
         self: &Arc<Self>,
         Configured { sessions: entries, secrets }: Configured,
-        stored: Option<Stored>,
-    ) -> Result<(), Stop> {
-        let (mut kept, mut added) = (Vec::new(), Vec::new());
+        stored: Option<StoredCursor>,
+    ) -> Result<(), Exit> {
+        let mut kept = Vec::new();
+        let mut added = Vec::new();
         for (settings, policy) in entries {
             match self.session(settings.comp_id.as_str()) {
                 None => added.push((settings, policy)),
@@ -191,24 +198,9 @@ impl Gateway {
         }
         removals.join_all().await;
         let new = opened.iter().flat_map(|opened| &opened.sessions);
-        sessions.extend(new.map(|(session, _)| Arc::clone(session)));
+        sessions.extend(new.map(|opened| Arc::clone(&opened.session)));
         for session in &sessions {
-            let Settings { comp_id, port, .. } = &session.settings;
-            let secret = secrets.as_ref().map(|secrets| secrets.get(*port));
-            if let Some(Some(secret)) = secret {
-                session.access.offer(secret);
-            }
-            match secret {
-                // A new venue's gateway starts before its market is in the log.
-                _ if session.seat.is_some() && session.log_follower().read().day_start() == 0 => {}
-                _ if session.access.verifier().is_none() => tracing::warn!(
-                    "{comp_id}: the market has no port {port}; the broker cannot log on without it"
-                ),
-                Some(None) => tracing::warn!(
-                    "{comp_id}: the secrets file lacks port {port}; it logs in when the broker does"
-                ),
-                _ => {}
-            }
+            offer_secret(session, secrets.as_ref());
         }
         *lock(&self.sessions) = sessions.into();
         if let Some(opened) = opened {
@@ -235,33 +227,40 @@ impl Gateway {
     fn open(
         &self,
         entries: Vec<(Settings, Policy)>,
-        stored: Option<Stored>,
-    ) -> Result<Opened, Stop> {
+        stored: Option<StoredCursor>,
+    ) -> Result<Opened, Exit> {
         let Options { plane, state, .. } = &self.options;
         let policies: Vec<_> = entries.iter().map(|(_, policy)| policy.clone()).collect();
-        let opened =
-            entries.into_iter().enumerate().map(|(at, entry)| self.open_session(at, entry));
-        let opened = opened.collect::<Result<Vec<_>, _>>()?;
-        let sessions: Vec<_> = opened.iter().map(|(session, _)| Arc::clone(session)).collect();
+        let mut opened = Vec::new();
+        for (index, (settings, policy)) in entries.into_iter().enumerate() {
+            opened.push(self.open_session(index, settings, policy)?);
+        }
+        let sessions: Vec<_> = opened.iter().map(|opened| Arc::clone(&opened.session)).collect();
         // Only a start waits for the node: a reload that waits would hold up the next one.
         let logs = || {
             let (tail, none) = match stored {
-                Some(_) => (plane.await_logs(&self.stop), Stop::Requested),
+                Some(_) => (plane.await_logs(&self.stop), Exit::Requested),
                 None => (plane.logs(), Failure::Other(Stall::NoWriter.to_string()).into()),
             };
             tail.map_err(ViewError::from)?.ok_or(none)
         };
-        let (mut tail, second) = (logs()?, logs()?);
+        let mut tail = logs()?;
+        let drop_copy_tail = logs()?;
         if let Some(identity) = tail.identity().filter(|_| self.options.host.is_some()) {
             identity.claim(state).map_err(|error| Failure::Other(error.to_string()))?;
         }
-        let cursor = (state.as_path(), stored.unwrap_or_default());
+        let cursor = stored.unwrap_or_default();
         match &self.options.host {
-            Some(host) => host.prepare(&mut tail, cursor, &sessions, &self.stop)?,
-            None => recovery::check(&mut tail, cursor, &sessions, |_| true, &self.stop)?,
+            Some(host) => host.prepare(&mut tail, state, cursor, &sessions, &self.stop)?,
+            None => recovery::check(&mut tail, state, cursor, &sessions, |_| true, &self.stop)?,
         }
-        let terms = (&self.options, stored.is_some());
-        let followers = log_follower::open([tail, second], terms, &self.cursor_file, &sessions)?;
+        let opening = Opening {
+            options: &self.options,
+            cursor_file: &self.cursor_file,
+            sessions: &sessions,
+            is_startup: stored.is_some(),
+        };
+        let followers = log_follower::open([tail, drop_copy_tail], opening)?;
         // A venue's gateway starts despite one session's fault, and refuses its logons.
         if self.options.host.is_none() || stored.is_none() {
             for (session, policy) in sessions.iter().zip(&policies) {
@@ -277,10 +276,11 @@ impl Gateway {
     fn open_session(
         &self,
         index: usize,
-        entry: (Settings, Policy),
-    ) -> Result<(Arc<Session>, mpsc::Receiver<RequestKey>), Failure> {
+        settings: Settings,
+        policy: Policy,
+    ) -> Result<OpenedSession, Failure> {
         let Options { state, journal_bytes, message_log_bytes, .. } = &self.options;
-        let path = |extension: &str| state.join(format!("{}.{extension}", entry.0.comp_id));
+        let path = |extension: &str| state.join(format!("{}.{extension}", settings.comp_id));
         let outbox = Outbox::spilling(path("waiting"));
         let session_state = Arc::new(Mutex::new(SessionState::new(outbox)));
         let host = self.options.host.clone();
@@ -297,37 +297,45 @@ impl Gateway {
         };
         let message_log =
             (*message_log_bytes > 0).then(|| MessageLog::new(path("messages"), *message_log_bytes));
-        let (session, queue) = Session::new(
+        let (session, wakeups) = Session::new(Parts {
             index,
-            entry,
-            session_state,
+            settings,
+            policy,
+            state: session_state,
             journal,
             seat,
             message_log,
-            self.options.messages_per_second_max,
-        );
-        Ok((Arc::new(session), queue))
+            messages_per_second_max: self.options.messages_per_second_max,
+        });
+        Ok(OpenedSession { session: Arc::new(session), wakeups })
     }
 
-    fn spawn(&self, Opened { sessions, followers }: Opened, is_first: bool) -> io::Result<()> {
-        for (session, queue) in sessions {
-            tokio::spawn(keep_logged_in(session, queue, self.options.exchange));
+    /// Starts the tasks of the OUCH sessions, and the threads of the followers.
+    fn spawn(&self, opened: Opened, is_startup: bool) -> io::Result<()> {
+        for OpenedSession { session, wakeups } in opened.sessions {
+            tokio::spawn(keep_logged_in(session, wakeups, self.options.exchange));
         }
-        if self.options.spins && is_first {
-            let log_follower = Arc::clone(&followers.orders);
+        let Followers { order_entry, drop_copy } = opened.followers;
+        if self.options.spins && is_startup {
+            let log_follower = Arc::clone(&order_entry);
             tokio::spawn(async move { log_follower.spin().await });
         }
-        self.follow("follower", followers.orders)?;
-        followers.copies.map_or(Ok(()), |copies| self.follow("drop copies", copies))
+        self.spawn_follower("follower", order_entry)?;
+        if let Some(drop_copy) = drop_copy {
+            self.spawn_follower("drop copies", drop_copy)?;
+        }
+        Ok(())
     }
 
-    fn follow(&self, name: &str, log_follower: Arc<LogFollower>) -> io::Result<()> {
-        let stops = self.stops.clone();
+    fn spawn_follower(&self, name: &str, log_follower: Arc<LogFollower>) -> io::Result<()> {
+        let exits = self.exits.clone();
         let follow = move || {
             prefer_short_slices();
-            let stop = catch_unwind(AssertUnwindSafe(|| log_follower.run()));
+            let exit = catch_unwind(AssertUnwindSafe(|| log_follower.run()));
             let panicked = |_| Some(Failure::Other("the log follower has panicked".into()).into());
-            let _has_stopped = stop.unwrap_or_else(panicked).map(|stop| stops.send(stop));
+            if let Some(exit) = exit.unwrap_or_else(panicked) {
+                let _exiting_already = exits.send(exit);
+            }
         };
         thread::Builder::new().name(name.to_owned()).spawn(follow).map(drop)
     }
@@ -335,7 +343,9 @@ impl Gateway {
     /// Logs all brokers out, and waits until their connections have ended.
     pub(crate) async fn log_out_all(&self, why: &'static str) {
         let mut logouts = JoinSet::new();
-        self.options.host.as_ref().inspect(|host| host.begin_stop());
+        if let Some(host) = &self.options.host {
+            host.begin_stop();
+        }
         for session in self.sessions().iter() {
             let session = Arc::clone(session);
             logouts.spawn(async move { session.log_out(why).await });
@@ -344,5 +354,27 @@ impl Gateway {
         if let Some(host) = &self.options.host {
             host.finish_stop(&self.sessions()).await;
         }
+    }
+}
+
+/// Gives a session its port's secret from the secrets file, and warns of what it lacks for a login.
+fn offer_secret(session: &Session, secrets: Option<&PortSecrets>) {
+    let Settings { comp_id, port, .. } = &session.settings;
+    let secret = secrets.and_then(|secrets| secrets.get(*port));
+    if let Some(secret) = secret {
+        session.access.offer(secret);
+    }
+    // A new venue's gateway starts before its market is in the log.
+    if session.seat.is_some() && session.log_follower().lock().day_start() == 0 {
+        return;
+    }
+    if session.access.verifier().is_none() {
+        tracing::warn!(
+            "{comp_id}: the market has no port {port}; the broker cannot log on without it"
+        );
+    } else if secrets.is_some() && secret.is_none() {
+        tracing::warn!(
+            "{comp_id}: the secrets file lacks port {port}; it logs in when the broker does"
+        );
     }
 }

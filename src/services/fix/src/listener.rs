@@ -17,12 +17,13 @@ use tokio::time::{sleep, timeout};
 use tokio_rustls::TlsAcceptor;
 
 use crate::access::Denial;
-use crate::connection::{Grant, moment};
+use crate::connection::{LogonGrant, moment};
 use crate::counters::COUNTS;
 use crate::fields::text;
 use crate::gateway::Gateway;
-use crate::protocol::Identity;
+use crate::protocol::SessionIdentity;
 use crate::session::{Logon, Session};
+use crate::tag;
 use crate::wire::{Framed, Inbound, next_frame};
 
 /// Limit on connections whose Logon has not been accepted yet.
@@ -31,7 +32,7 @@ const PENDING_LOGONS_MAX: usize = 256;
 const PENDING_LOGONS_PER_ADDRESS_MAX: usize = 16;
 /// Time limit for the TLS handshake, and again for the Logon.
 const LOGON_TIMEOUT: Duration = Duration::from_secs(10);
-/// How long a rejected logon still counts as pending, which throttles password guessing.
+/// How long a rejected logon still is_counted as pending, which throttles password guessing.
 const REJECT_DELAY: Duration = Duration::from_secs(1);
 /// Time limit for the close of a connection, which under TLS is a write.
 const CLOSE_TIMEOUT: Duration = Duration::from_secs(1);
@@ -43,40 +44,53 @@ const WARNING_PAUSE: Duration = Duration::from_secs(10);
 pub(crate) struct Listener {
     tls: Option<TlsAcceptor>,
     gateway: Arc<Gateway>,
-    pending_logons: PendingLogons,
+    pending_logons: Mutex<PendingLogons>,
 }
 
-/// The number of pending logons, in total and by address.
 #[derive(Default)]
-struct PendingLogons(Mutex<(usize, HashMap<IpAddr, usize>)>);
+struct PendingLogons {
+    total: usize,
+    by_address: HashMap<IpAddr, usize>,
+}
 
 impl PendingLogons {
-    fn try_add(&self, address: IpAddr) -> bool {
-        let (total, by_address) = &mut *lock(&self.0);
-        let count = by_address.get(&address).copied().unwrap_or(0);
-        if *total >= PENDING_LOGONS_MAX || count >= PENDING_LOGONS_PER_ADDRESS_MAX {
+    fn try_add(&mut self, address: IpAddr) -> bool {
+        let count = self.by_address.get(&address).copied().unwrap_or(0);
+        if self.total >= PENDING_LOGONS_MAX || count >= PENDING_LOGONS_PER_ADDRESS_MAX {
             return false;
         }
-        *total += 1;
-        by_address.insert(address, count + 1);
+        self.total += 1;
+        self.by_address.insert(address, count + 1);
         true
     }
 
-    fn remove(&self, address: IpAddr) {
-        let (total, by_address) = &mut *lock(&self.0);
-        *total -= 1;
-        if let Some(count) = by_address.get_mut(&address) {
-            *count -= 1;
-            if *count == 0 {
-                by_address.remove(&address);
-            }
+    fn remove(&mut self, address: IpAddr) {
+        let count = self.by_address.get_mut(&address).expect("a logon is removed only once");
+        *count -= 1;
+        if *count == 0 {
+            self.by_address.remove(&address);
         }
+        self.total -= 1;
     }
+}
+
+/// The result of a valid Logon.
+struct Authenticated {
+    session: Arc<Session>,
+    identity: SessionIdentity,
+    grant: LogonGrant,
+}
+
+/// The first message of a connection.
+struct FirstFrame {
+    frame: Vec<u8>,
+    /// The bytes that followed it.
+    rest: Vec<u8>,
 }
 
 impl Listener {
     pub(crate) fn new(tls: Option<TlsAcceptor>, gateway: Arc<Gateway>) -> Self {
-        Self { tls, gateway, pending_logons: PendingLogons::default() }
+        Self { tls, gateway, pending_logons: Mutex::default() }
     }
 
     /// Accepts connections, and never returns.
@@ -97,9 +111,9 @@ impl Listener {
                 continue;
             }
             let is_allowed = self.gateway.allows(address);
-            if !is_allowed || !self.pending_logons.try_add(address) {
-                let counts = !self.may_be_probe(&stream);
-                COUNTS.refused_connections.add(usize::from(counts));
+            if !is_allowed || !lock(&self.pending_logons).try_add(address) {
+                let is_counted = !self.may_be_probe(&stream);
+                COUNTS.refused_connections.add(usize::from(is_counted));
                 let why = if is_allowed {
                     "too many pending logons"
                 } else if self.gateway.options.access.blocks(address) {
@@ -107,7 +121,7 @@ impl Listener {
                 } else {
                     "not in an allowlist"
                 };
-                if counts && Instant::now() >= quiet_until {
+                if is_counted && Instant::now() >= quiet_until {
                     quiet_until = Instant::now() + WARNING_PAUSE;
                     tracing::warn!("connection from {address} closed: {why}");
                 } else {
@@ -130,38 +144,44 @@ impl Listener {
         if self.may_be_probe(&stream)
             && !matches!(timeout(LOGON_TIMEOUT, stream.peek(&mut [0])).await, Ok(Ok(1)))
         {
-            return self.pending_logons.remove(address);
+            return lock(&self.pending_logons).remove(address);
         }
         if let Err(why) = self.connect(stream, address).await {
             COUNTS.refused_logons.add(1);
             tracing::info!("logon from {address} failed: {why}");
             sleep(REJECT_DELAY).await;
-            self.pending_logons.remove(address);
+            lock(&self.pending_logons).remove(address);
         }
     }
 
     /// Runs a connection to its end. An error says why it had no logon.
     async fn connect(&self, mut stream: TcpStream, address: IpAddr) -> Result<(), String> {
         stream.set_nodelay(true).map_err(|error| error.to_string())?;
-        let Some(tls) = &self.tls else { return self.converse(stream.split(), address).await };
+        let Some(tls) = &self.tls else {
+            let (reader, writer) = stream.split();
+            return self.log_on_and_serve(reader, writer, address).await;
+        };
         let stream = timeout(LOGON_TIMEOUT, tls.accept(stream)).await.map_err(io::Error::from);
         let stream = stream.flatten().map_err(|error| format!("TLS handshake: {error}"))?;
-        self.converse(tokio::io::split(stream), address).await
+        let (reader, writer) = tokio::io::split(stream);
+        self.log_on_and_serve(reader, writer, address).await
     }
 
-    async fn converse(
+    async fn log_on_and_serve(
         &self,
-        (mut reader, mut writer): (impl AsyncRead + Unpin, impl AsyncWrite + Unpin),
+        mut reader: impl AsyncRead + Unpin,
+        mut writer: impl AsyncWrite + Unpin,
         address: IpAddr,
     ) -> Result<(), String> {
         let served = async {
             let read = timeout(LOGON_TIMEOUT, first_frame(&mut reader)).await;
-            let (frame, rest) = read.map_err(|_| "no Logon within 10 s")??;
+            let FirstFrame { frame, rest } = read.map_err(|_| "no Logon within 10 s")??;
             let inbound = Inbound::parse(&frame).ok_or(GARBLED)?;
-            let (session, identity, grant) = self.authenticate(&inbound, address).await?;
-            let on_accepted = || self.pending_logons.remove(address);
+            let Authenticated { session, identity, grant } =
+                self.authenticate(&inbound, address).await?;
+            let on_accepted = || lock(&self.pending_logons).remove(address);
             let logon = Logon { inbound: &inbound, identity, grant, rest };
-            let served = session.serve(logon, (&mut reader, &mut writer), on_accepted).await;
+            let served = session.serve(logon, &mut reader, &mut writer, on_accepted).await;
             served.map_err(|why| rejected(&session, &why))
         };
         let served = served.await;
@@ -174,10 +194,10 @@ impl Listener {
         &self,
         logon: &Inbound<'_>,
         address: IpAddr,
-    ) -> Result<(Arc<Session>, Identity, Grant), String> {
+    ) -> Result<Authenticated, String> {
         const COMP_ID_CHARS_MAX: usize = 64;
-        let (options, sender) =
-            (&self.gateway.options, text(&logon.message, 49).unwrap_or_default());
+        let options = &self.gateway.options;
+        let sender = text(&logon.message, tag::SENDER_COMP_ID).unwrap_or_default();
         let session = self.gateway.session(sender).ok_or_else(|| {
             let sender: String = sender.chars().take(COMP_ID_CHARS_MAX).collect();
             format!("no session has the SenderCompID {sender:?}")
@@ -188,18 +208,25 @@ impl Listener {
         if !options.access.admits_to(session.settings.port, address) {
             return Err(rejected(&session, &format!("the access file does not admit {address}")));
         }
-        let (exchange, broker) = (options.comp_id.clone(), sender.to_owned());
-        let (version, milliseconds) = (session.settings.version, session.settings.milliseconds);
-        let identity = Identity { version, milliseconds, exchange, broker };
+        let identity = SessionIdentity {
+            version: session.settings.version,
+            milliseconds: session.settings.milliseconds,
+            exchange: options.comp_id.clone(),
+            broker: sender.to_owned(),
+        };
         identity.check_logon(logon, moment()).map_err(|why| rejected(&session, &why))?;
         // The secret may have been replaced since the last poll.
         let is_live = session.log_follower().catch_up().await;
         // FIX 4.2 has no tag for it, so most engines use `RawData`.
-        let password = [554, 96].into_iter().find_map(|tag| text(&logon.message, tag));
+        let password =
+            [tag::PASSWORD, tag::RAW_DATA].into_iter().find_map(|tag| text(&logon.message, tag));
         let password = password.unwrap_or_default();
-        let port = (options.exchange, session.settings.port);
-        let why = match session.access.verify(port, password, is_live).await {
-            Ok(verifier) => return Ok((session, identity, Grant { address, verifier })),
+        let port = session.settings.port;
+        let why = match session.access.verify(options.exchange, port, password, is_live).await {
+            Ok(verifier) => {
+                let grant = LogonGrant { address, verifier };
+                return Ok(Authenticated { session, identity, grant });
+            }
             Err(Denial::Wrong) => {
                 COUNTS.wrong_passwords.add(1);
                 format!("wrong Password(554) or RawData(96) from {address}")
@@ -219,14 +246,13 @@ fn rejected(session: &Session, why: &str) -> String {
     format!("rejected for {comp_id}")
 }
 
-/// Reads a connection's first message. Also returns the bytes that followed it.
-async fn first_frame(mut reader: impl AsyncRead + Unpin) -> Result<(Vec<u8>, Vec<u8>), String> {
+async fn first_frame(mut reader: impl AsyncRead + Unpin) -> Result<FirstFrame, String> {
     let mut bytes = Vec::with_capacity(1_024);
     loop {
         match next_frame(&bytes) {
             Framed::Message(size) => {
                 let rest = bytes.split_off(size);
-                return Ok((bytes, rest));
+                return Ok(FirstFrame { frame: bytes, rest });
             }
             Framed::Garbled(_) => return Err(GARBLED.to_owned()),
             Framed::Incomplete => {}

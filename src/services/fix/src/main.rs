@@ -4,10 +4,20 @@
 //! builds execution reports from the event log. `docs/connecting/fix.md` is the specification for
 //! brokers.
 //!
-//! An order passes through `connection`, `protocol`, `application` (with `rules` and `orders`) and
-//! `ouch_link` to the exchange. Its reports pass through `log_follower`, `execution_reports`,
-//! `outbox`, `encode`, `protocol` and `journal` to the broker. In a venue, `takeover` continues the
-//! sessions on whichever host leads.
+//! An order and its report take these steps:
+//!
+//! 1. `connection` reads the broker's socket, and `wire` splits the bytes into messages.
+//! 2. `protocol`, the FIX session layer, checks the header and the sequence number.
+//! 3. `application` checks the order with `rules`, and `translation` turns it into OUCH. From now
+//!    on it is pending in `requests`.
+//! 4. `ouch_sender` sends it to the node, whose engine writes events to the event log.
+//! 5. `log_follower` reads the events, and `execution_reports` builds the report. It waits in the
+//!    session's `outbox`.
+//! 6. `connection` takes it from there. `encode` writes its fields, and `protocol` numbers it.
+//! 7. `journal` stores it, which ends the pending request. Only then is it written to the socket.
+//!
+//! `session` ties these parts together for one broker, and states the lock order. In a venue,
+//! `takeover` continues the sessions on whichever host leads.
 
 mod access;
 mod application;
@@ -26,12 +36,13 @@ mod log_follower;
 mod market_data;
 mod mass_cancels;
 mod message_log;
-mod orders;
-mod ouch_link;
+
+mod ouch_sender;
 mod outbox;
 mod protocol;
 mod recovery;
 mod refusals;
+mod rejection;
 mod report;
 mod requests;
 mod rules;
@@ -40,8 +51,10 @@ mod session;
 mod session_state;
 mod settings;
 mod sweeps;
+mod tag;
 mod takeover;
 mod throttle;
+mod translation;
 mod wire;
 
 use std::io::{self, Write as _};

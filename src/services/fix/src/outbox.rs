@@ -15,23 +15,24 @@ use rialto_event_store::checkpoint::FileId;
 use serde::{Deserialize, Serialize};
 
 use crate::journal::OWNER_ONLY;
-use crate::session_state::Entry;
+use crate::session_state::QueuedReport;
 
 #[derive(Debug, Default)]
 pub(crate) struct Outbox {
     /// The oldest entries.
-    head: VecDeque<Entry>,
+    head: VecDeque<QueuedReport>,
     spilled: Spilled,
     /// The newest entries.
-    tail: VecDeque<Entry>,
+    tail: VecDeque<QueuedReport>,
     /// `None` keeps everything in memory.
     path: Option<PathBuf>,
     file: Option<File>,
     /// An earlier process has written the file up to here.
     inherited: u64,
-    /// Whether the newest checkpoint names the file, and whether the one before does, which it may
-    /// not have replaced yet. The file only grows then.
-    is_named: [bool; 2],
+    /// Whether the newest checkpoint names the file. While a checkpoint does, the file only grows.
+    is_in_checkpoint: bool,
+    /// The same for the checkpoint before it, which may not have been replaced yet.
+    is_in_previous_checkpoint: bool,
 }
 
 /// The batches in the file, between `head` and `tail`. Each begins with its length and checksum.
@@ -43,10 +44,16 @@ struct Spilled {
 
 /// An outbox in a checkpoint.
 #[derive(Debug, Serialize, Deserialize)]
-pub(crate) struct Saved {
-    head: VecDeque<Entry>,
-    spilled: Option<(Spilled, FileId)>,
-    tail: VecDeque<Entry>,
+pub(crate) struct SavedOutbox {
+    head: VecDeque<QueuedReport>,
+    spilled: Option<SavedFile>,
+    tail: VecDeque<QueuedReport>,
+}
+
+#[derive(Debug, Serialize, Deserialize)]
+struct SavedFile {
+    id: FileId,
+    contents: Spilled,
 }
 
 /// Entries kept in memory before spilling begins.
@@ -66,37 +73,49 @@ impl Outbox {
         Self { path: self.path.clone(), ..Self::default() }
     }
 
-    /// The entries for a checkpoint, behind these `earlier` ones.
-    pub(crate) fn save(&mut self, earlier: &VecDeque<Entry>) -> Saved {
+    /// The entries for a checkpoint, after these `earlier` ones.
+    pub(crate) fn save(&mut self, earlier: &VecDeque<QueuedReport>) -> SavedOutbox {
         let file = self.file.as_ref().filter(|_| self.spilled.entries > 0);
-        self.is_named = [file.is_some(), self.is_named[0]];
-        let saved = Saved {
-            head: earlier.iter().chain(&self.head).cloned().filter_map(Entry::inherit).collect(),
-            spilled: file.map(|file| (self.spilled.clone(), FileId::of(file))),
-            tail: self.tail.iter().cloned().filter_map(Entry::inherit).collect(),
+        self.is_in_previous_checkpoint = self.is_in_checkpoint;
+        self.is_in_checkpoint = file.is_some();
+        let saved = SavedOutbox {
+            head: earlier
+                .iter()
+                .chain(&self.head)
+                .cloned()
+                .filter_map(QueuedReport::without_request)
+                .collect(),
+            spilled: file
+                .map(|file| SavedFile { id: FileId::of(file), contents: self.spilled.clone() }),
+            tail: self.tail.iter().cloned().filter_map(QueuedReport::without_request).collect(),
         };
         self.remove_unused_file();
         saved
     }
 
     /// Opens the file that a checkpoint names. Returns whether [`Outbox::restore`] can follow.
-    pub(crate) fn reopen(&mut self, saved: &Saved) -> bool {
-        let Some((_, id)) = saved.spilled else { return true };
+    pub(crate) fn reopen(&mut self, saved: &SavedOutbox) -> bool {
+        let Some(SavedFile { id, .. }) = saved.spilled else { return true };
         let open = |path| File::options().read(true).write(true).open(path).ok();
         self.file = self.path.as_ref().and_then(open).filter(|file| FileId::of(file) == id);
         self.file.is_some()
     }
 
-    pub(crate) fn restore(&mut self, Saved { head, spilled, tail }: Saved) {
-        (self.head, self.tail, self.is_named) = (head, tail, [spilled.is_some(); 2]);
-        self.spilled = spilled.map(|(spilled, _)| spilled).unwrap_or_default();
+    pub(crate) fn restore(&mut self, saved: SavedOutbox) {
+        self.head = saved.head;
+        self.tail = saved.tail;
+        self.is_in_checkpoint = saved.spilled.is_some();
+        self.is_in_previous_checkpoint = self.is_in_checkpoint;
+        self.spilled = saved.spilled.map(|file| file.contents).unwrap_or_default();
         self.inherited = self.spilled.bytes.end;
     }
 
     pub(crate) fn remove_unused_file(&mut self) {
-        if self.spilled.entries == 0 && self.is_named == [false; 2] {
+        if self.spilled.entries == 0 && !self.is_in_checkpoint && !self.is_in_previous_checkpoint {
             let _absent = self.path.as_ref().map(remove_file);
-            (self.file, self.spilled, self.inherited) = Default::default();
+            self.file = None;
+            self.spilled = Spilled::default();
+            self.inherited = 0;
         }
     }
 
@@ -108,7 +127,7 @@ impl Outbox {
         self.len() == 0
     }
 
-    pub(crate) fn push(&mut self, entry: Entry) {
+    pub(crate) fn push(&mut self, entry: QueuedReport) {
         if self.len() == self.head.len() && self.head.len() < HEAD_MAX {
             return self.head.push_back(entry);
         }
@@ -119,7 +138,8 @@ impl Outbox {
         {
             while !self.tail.is_empty() {
                 if let Err(error) = self.spill(&path) {
-                    let (path, count) = (path.display(), self.tail.len());
+                    let path = path.display();
+                    let count = self.tail.len();
                     tracing::error!(
                         "{path}: {error}; {count} reports cannot be spilled and stay in memory"
                     );
@@ -130,12 +150,12 @@ impl Outbox {
     }
 
     /// The first entries, as far as [`Outbox::get`] has loaded them.
-    pub(crate) fn loaded(&self) -> impl Iterator<Item = &Entry> {
+    pub(crate) fn loaded(&self) -> impl Iterator<Item = &QueuedReport> {
         self.head.iter()
     }
 
     /// The entry at this index, loaded from the spill file if necessary.
-    pub(crate) fn get(&mut self, index: usize) -> Option<&Entry> {
+    pub(crate) fn get(&mut self, index: usize) -> Option<&QueuedReport> {
         while index >= self.head.len() {
             match self.fetch() {
                 Ok(true) => {}
@@ -155,7 +175,7 @@ impl Outbox {
     }
 
     /// Removes an entry that [`Outbox::get`] has loaded.
-    pub(crate) fn remove(&mut self, index: usize) -> Option<Entry> {
+    pub(crate) fn remove(&mut self, index: usize) -> Option<QueuedReport> {
         self.head.remove(index)
     }
 
@@ -166,7 +186,8 @@ impl Outbox {
             self.head.append(&mut self.tail);
             return Ok(is_any);
         };
-        let (Range { start, end }, mut prefix) = (self.spilled.bytes.clone(), [[0; 4]; 2]);
+        let Range { start, end } = self.spilled.bytes;
+        let mut prefix = [[0; 4]; 2];
         file.read_exact_at(prefix.as_flattened_mut(), start)?;
         let [length, checksum] = prefix.map(u32::from_le_bytes);
         let mut bytes = vec![0; length.min((end - start).try_into().unwrap_or(length)) as usize];
@@ -174,11 +195,15 @@ impl Outbox {
         if crc32c::crc32c(&bytes) != checksum {
             return Err(io::Error::other("it is damaged"));
         }
-        let entries: Vec<Entry> = postcard::from_bytes(&bytes).map_err(io::Error::other)?;
+        let entries: Vec<QueuedReport> = postcard::from_bytes(&bytes).map_err(io::Error::other)?;
         self.spilled.bytes.start += (PREFIX_BYTES + bytes.len()) as u64;
         self.spilled.entries -= entries.len();
-        let keep = if start < self.inherited { Entry::inherit } else { Some };
-        self.head.extend(entries.into_iter().filter_map(keep));
+        if start < self.inherited {
+            // The requests of an earlier process are gone.
+            self.head.extend(entries.into_iter().filter_map(QueuedReport::without_request));
+        } else {
+            self.head.extend(entries);
+        }
         self.remove_unused_file();
         Ok(true)
     }
@@ -214,19 +239,21 @@ mod tests {
     use tempfile::TempDir;
 
     use super::*;
-    use crate::report::{EventId, ExecId, OrderReject, Report};
+    use crate::report::{EventId, ExecId, OrderReject, Report, Stamp};
 
-    fn entry(event: u64) -> Entry {
+    fn entry(event: u64) -> QueuedReport {
         let report = Report::OrderReject(Box::new(OrderReject {
-            id: ExecId::Event(EventId { event, generation: 0 }),
-            time: Nanos(1),
-            order: ClientOrderId::NONE,
+            stamp: Stamp {
+                exec_id: ExecId::Event(EventId { event, generation: 0 }),
+                time: Nanos(1),
+            },
+            cl_ord_id: ClientOrderId::NONE,
             echo: vec![(55, "ACME".to_owned())],
             reason: 99,
             text: "\"no\"".into(),
             is_status: false,
         }));
-        Entry { report, answers: event.is_multiple_of(2).then_some(event) }
+        QueuedReport { report, answers: event.is_multiple_of(2).then_some(event) }
     }
 
     #[test]
@@ -245,7 +272,7 @@ mod tests {
             // The connection reads ahead of the first entry that is not journaled.
             for event in 1..=ENTRIES {
                 assert!(outbox.get(usize::from(event < ENTRIES)).is_some(), "{round}");
-                let Entry { report, answers } = outbox.remove(0).unwrap();
+                let QueuedReport { report, answers } = outbox.remove(0).unwrap();
                 assert_eq!((report.event(), answers), (Some(event), entry(event).answers));
                 assert_eq!(format!("{report:?}"), format!("{:?}", entry(event).report));
                 assert_eq!(report.reject_reason(), Some(99));

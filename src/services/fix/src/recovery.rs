@@ -21,7 +21,7 @@ use rialto_text::hex;
 
 use crate::Failure;
 use crate::journal::{Journal, OWNER_ONLY};
-use crate::log_follower::{Stop, day_since, time_of_event};
+use crate::log_follower::{Exit, day_since, time_of_event};
 use crate::session::Session;
 
 /// A log that is too short must be live for this long before it counts as diverged: a node that is
@@ -51,9 +51,16 @@ pub(crate) struct CursorFile {
     covered: AtomicU64,
 }
 
+/// A place in the log, with the log time of the event before it.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct TimedCursor {
+    pub(crate) cursor: Cursor,
+    pub(crate) time: Nanos,
+}
+
 /// The contents of the cursor file at startup.
 #[derive(Clone, Copy, Debug, Default)]
-pub(crate) struct Stored {
+pub(crate) struct StoredCursor {
     cursor: Option<Cursor>,
     /// The log time at the cursor. Whatever a restored log has after its old end is later.
     time: Option<Nanos>,
@@ -62,13 +69,14 @@ pub(crate) struct Stored {
 }
 
 impl CursorFile {
-    pub(crate) fn open(state: &Path) -> Result<(Self, Stored), Failure> {
+    pub(crate) fn open(state: &Path) -> Result<(Self, StoredCursor), Failure> {
         let path = state.join("cursor");
         let failure =
             |error: io::Error| Failure::File { path: path.clone(), why: error.to_string() };
         let mut options = OpenOptions::new();
         options.read(true).write(true).create(true).truncate(false).mode(OWNER_ONLY);
-        let (mut file, mut bytes) = (options.open(&path).map_err(failure)?, Vec::new());
+        let mut file = options.open(&path).map_err(failure)?;
+        let mut bytes = Vec::new();
         file.read_to_end(&mut bytes).map_err(failure)?;
         let text = String::from_utf8_lossy(&bytes);
         let cache = PageCache::of(state)
@@ -81,7 +89,7 @@ impl CursorFile {
         let is_cache_lost = !text.is_empty() && lines.next() != Some(&hex::encode(&cache.id()));
         let time = lines.next().and_then(|line| line.parse().ok()).map(Nanos);
         let file = Self { path, file: Mutex::new(file), cache, covered: AtomicU64::new(0) };
-        Ok((file, Stored { cursor, time, is_cache_lost }))
+        Ok((file, StoredCursor { cursor, time, is_cache_lost }))
     }
 
     /// The id of the page cache that has the unsynced files of the gateway.
@@ -90,17 +98,18 @@ impl CursorFile {
     }
 
     /// Makes sure that the file covers this event, before its report is journaled. `cursor` is
-    /// called only if it does not, and must return a place after the event, with its log time.
+    /// called only if it does not, and must return a place after the event.
     pub(crate) fn cover(
         &self,
         event: u64,
-        cursor: impl FnOnce() -> Result<Option<(Cursor, Nanos)>, StoreError>,
+        cursor: impl FnOnce() -> Result<Option<TimedCursor>, StoreError>,
     ) -> io::Result<()> {
         let is_covered = |event| event <= self.covered.load(Ordering::Acquire);
         if is_covered(event) {
             return Ok(());
         }
-        let Some((cursor, Nanos(time))) = cursor().map_err(io::Error::other)? else {
+        let Some(TimedCursor { cursor, time: Nanos(time) }) = cursor().map_err(io::Error::other)?
+        else {
             return Ok(());
         };
         let file = lock(&self.file);
@@ -127,14 +136,16 @@ fn last_event(mut log: Reader) -> Result<u64, ViewError> {
 /// `is_checked` are left alone.
 pub(crate) fn check(
     tail: &mut LogTail,
-    (state, stored): (&Path, Stored),
+    state: &Path,
+    stored: StoredCursor,
     sessions: &[Arc<Session>],
     is_checked: impl Fn(&Session) -> bool,
     stop: &AtomicBool,
-) -> Result<(), Stop> {
+) -> Result<(), Exit> {
     let checked: Vec<_> = sessions.iter().filter(|session| is_checked(session)).collect();
     let reported = checked.iter().filter_map(|session| session.last_reported()).max();
-    let (mut live_since, mut has_waited) = (None, false);
+    let mut live_since = None;
+    let mut has_waited = false;
     let (is_diverged, is_cursor_lost) = loop {
         let place = stored.cursor.map(|cursor| cursor.find(&tail.events()));
         let place = place.transpose().map_err(ViewError::from)?;
@@ -145,7 +156,7 @@ pub(crate) fn check(
         live_since = match tail.state_now() {
             TailState::Live => live_since.or_else(|| Some(Instant::now())),
             TailState::Stalled(_) => None,
-            TailState::Replaced => return Err(Stop::REPLACED),
+            TailState::Replaced => return Err(Exit::REPLACED),
         };
         if matches!(place, Some(Place::Diverged))
             || live_since.is_some_and(|since| since.elapsed() > SHORTER_MAX)
@@ -153,7 +164,7 @@ pub(crate) fn check(
             break (true, is_cursor_lost);
         }
         if stop.load(Ordering::Relaxed) {
-            return Err(Stop::Requested);
+            return Err(Exit::Requested);
         }
         if !std::mem::replace(&mut has_waited, true) {
             tracing::info!("the event log ends before the last report; waiting for it to catch up");
@@ -222,7 +233,7 @@ fn set_aside_unused(
         if let Some(comp_id) = name.to_str().and_then(|name| name.strip_suffix(".journal"))
             && !sessions.iter().any(|session| session.settings.comp_id.as_str() == comp_id)
         {
-            set_aside(&Journal::open(&entry.path(), Arc::default(), u64::MAX)?.0)?;
+            set_aside(&Journal::open(&entry.path(), Arc::default(), u64::MAX)?)?;
         }
     }
     Ok(())

@@ -10,8 +10,10 @@ use rialto_protocol::types::ClientOrderId;
 use serde::{Deserialize, Serialize};
 
 use crate::fields::{number_of, value_of};
-use crate::orders::{Rejection, reject};
+use crate::rejection::{Rejection, reject};
 use crate::report::{EventId, Report, cancel_reject};
+use crate::requests::RequestIds;
+use crate::tag;
 
 /// At this size the set starts again, and is incomplete for the rest of the day.
 const IDS_MAX: usize = 65_536;
@@ -34,11 +36,18 @@ pub(crate) struct Refusals {
     /// For a replace the value is its `OrigClOrdID`.
     ids: HashMap<ClientOrderId, ClientOrderId>,
     /// The exchange's rejects, for a later process.
-    logged: HashMap<ClientOrderId, (Rejection, EventId)>,
+    logged: HashMap<ClientOrderId, LoggedReject>,
+    /// Whether entries were dropped at [`IDS_MAX`].
     is_incomplete: bool,
     /// The `OrigClOrdID` of each cancel or replace that has canceled its order. The log lacks their
     /// ids too.
     cancels: HashMap<ClientOrderId, ClientOrderId>,
+}
+
+#[derive(Clone, Debug, Serialize, Deserialize)]
+struct LoggedReject {
+    rejection: Rejection,
+    event: EventId,
 }
 
 impl Refusals {
@@ -46,11 +55,11 @@ impl Refusals {
     pub(crate) fn note(&mut self, report: &Report) {
         match report {
             Report::OrderReject(reject) if !reject.is_status => {
-                self.note_order(reject.order, reject.reason);
+                self.note_order(reject.cl_ord_id, reject.reason);
             }
             Report::CancelReject(reject) => {
-                let replaced = reject.is_replace.then_some(reject.original);
-                self.note_change(reject.request, replaced, reject.reason);
+                let replaced = reject.is_replace.then_some(reject.ids.orig_cl_ord_id);
+                self.note_cancel_reject(reject.ids.cl_ord_id, replaced, reject.reason);
             }
             _ => {}
         }
@@ -62,19 +71,30 @@ impl Refusals {
         let id = |tag| str::from_utf8(field(tag)).ok().and_then(ClientOrderId::new);
         let reason = |tag| number_of(field(tag)).and_then(|reason| reason.try_into().ok());
         // FIX 4.2 marks a status report in `ExecTransType`.
-        let exec_type = if field(20) == b"3" { b"I" } else { field(150) };
-        match field(35) {
+        let exec_type =
+            if field(tag::EXEC_TRANS_TYPE) == b"3" { b"I" } else { field(tag::EXEC_TYPE) };
+        match field(tag::MSG_TYPE) {
+            // An `ExecutionReport` that says rejected.
             b"8" if exec_type == b"8" => {
-                self.note_order(id(11).unwrap_or_default(), reason(103).unwrap_or_default());
+                self.note_order(
+                    id(tag::CL_ORD_ID).unwrap_or_default(),
+                    reason(tag::ORD_REJ_REASON).unwrap_or_default(),
+                );
             }
+            // One that says canceled, pending cancel or order status.
             b"8" if matches!(exec_type, b"4" | b"6" | b"I") => {
-                if let Some((id, original)) = id(11).zip(id(41)) {
-                    self.note_cancel(id, original);
+                if let Some((cl_ord_id, orig_cl_ord_id)) =
+                    id(tag::CL_ORD_ID).zip(id(tag::ORIG_CL_ORD_ID))
+                {
+                    self.note_cancel(RequestIds { cl_ord_id, orig_cl_ord_id });
                 }
             }
+            // An `OrderCancelReject`.
             b"9" => {
-                let replaced = id(41).filter(|_| field(434) == b"2");
-                self.note_change(id(11).unwrap_or_default(), replaced, reason(102).unwrap_or(2));
+                let replaced =
+                    id(tag::ORIG_CL_ORD_ID).filter(|_| field(tag::CXL_REJ_RESPONSE_TO) == b"2");
+                let reason = reason(tag::CXL_REJ_REASON).unwrap_or(cancel_reject::EXCHANGE);
+                self.note_cancel_reject(id(tag::CL_ORD_ID).unwrap_or_default(), replaced, reason);
             }
             _ => {}
         }
@@ -86,25 +106,27 @@ impl Refusals {
             self.logged.clear();
             self.is_incomplete = true;
         }
-        self.logged.insert(id, (rejection, event));
+        self.logged.insert(id, LoggedReject { rejection, event });
     }
 
     /// The exchange's rejects after this event may not have been sent: a resend gets their reason.
     pub(crate) fn doubt_after(&mut self, event: u64) {
-        self.ids.retain(|id, _| self.logged.get(id).is_none_or(|(_, at)| at.event <= event));
+        self.ids
+            .retain(|id, _| self.logged.get(id).is_none_or(|logged| logged.event.event <= event));
     }
 
     /// The event of the exchange's reject, if `rejection` repeats it.
     pub(crate) fn logged_event(&self, id: ClientOrderId, rejection: &Rejection) -> Option<EventId> {
-        self.logged.get(&id).filter(|(logged, _)| logged == rejection).map(|(_, event)| *event)
+        let logged = self.logged.get(&id)?;
+        (logged.rejection == *rejection).then_some(logged.event)
     }
 
-    /// Records a request that has canceled the order `original`.
-    pub(crate) fn note_cancel(&mut self, id: ClientOrderId, original: ClientOrderId) {
+    /// Records a request that has canceled its order.
+    pub(crate) fn note_cancel(&mut self, ids: RequestIds) {
         if self.cancels.len() >= IDS_MAX {
             self.cancels.clear();
         }
-        self.cancels.insert(id, original);
+        self.cancels.insert(ids.cl_ord_id, ids.orig_cl_ord_id);
     }
 
     /// The id of a duplicate belongs to another request, whose fate is open.
@@ -114,8 +136,15 @@ impl Refusals {
         }
     }
 
+    /// `replaced` is the `OrigClOrdID` if the request was a replace.
+    ///
     /// A cancel that came too late will always be too late, and needs no entry.
-    fn note_change(&mut self, id: ClientOrderId, replaced: Option<ClientOrderId>, reason: u32) {
+    fn note_cancel_reject(
+        &mut self,
+        id: ClientOrderId,
+        replaced: Option<ClientOrderId>,
+        reason: u32,
+    ) {
         if replaced.is_some() || reason != cancel_reject::TOO_LATE {
             let original = replaced.map(|original| self.original_of(original).unwrap_or(original));
             self.insert(id, original.unwrap_or_default());
@@ -141,20 +170,20 @@ impl Refusals {
         self.ids.contains_key(&id)
     }
 
-    /// Whether a resent order or replace that the log lacks may be entered. `is_doubted` says that
-    /// another gateway, whose refusals are unknown, may have had it.
+    /// Whether a resent order or replace that the log lacks may be entered. The refusals of another
+    /// gateway are unknown, so a request that it may have answered is refused.
     pub(crate) fn check_resend(
         &self,
         id: ClientOrderId,
-        is_doubted: bool,
+        may_be_answered_elsewhere: bool,
     ) -> Result<(), Rejection> {
         if self.contains(id) {
             return Err(REJECTED_BEFORE);
         }
-        if let Some((rejection, _)) = self.logged.get(&id) {
-            return Err(rejection.clone());
+        if let Some(logged) = self.logged.get(&id) {
+            return Err(logged.rejection.clone());
         }
-        if is_doubted {
+        if may_be_answered_elsewhere {
             return Err(NOT_ENTERED);
         }
         if self.is_incomplete { Err(MAYBE_REJECTED) } else { Ok(()) }

@@ -4,12 +4,16 @@
 use std::borrow::Cow;
 
 use ironfix_core::message::MsgType;
-use rialto_broker::ledger::Order;
+use rialto_broker::ledger::{Order, Status};
 use rialto_broker::number::Scale;
 use rialto_protocol::types::{
-    ClientOrderId, Conditions, Lei, MatchNumber, Nanos, OrderRef, PortName, Price,
+    ClientOrderId, Conditions, Lei, MatchNumber, Nanos, OrderRef, PortName, Price, Symbol,
 };
 use serde::{Deserialize, Serialize};
+
+use crate::rejection::reject;
+use crate::requests::RequestIds;
+use crate::tag;
 
 /// A message to a broker.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -37,6 +41,13 @@ pub(crate) enum ExecId {
     Gateway(u64),
 }
 
+/// The `ExecID` and `TransactTime` of an `ExecutionReport`.
+#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
+pub(crate) struct Stamp {
+    pub(crate) exec_id: ExecId,
+    pub(crate) time: Nanos,
+}
+
 /// An event's sequence, and the generation in which it was logged. Sequences repeat after a loss of
 /// history.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -48,29 +59,46 @@ pub(crate) struct EventId {
 /// The contents of an `ExecutionReport` for an accepted order.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) struct Execution {
-    pub(crate) id: ExecId,
-    pub(crate) time: Nanos,
+    pub(crate) stamp: Stamp,
     pub(crate) exec_type: ExecType,
     /// The order's state after the event.
     pub(crate) order: Order,
     pub(crate) conditions: Conditions,
     /// The limit that the exchange has given a stop-market order.
     pub(crate) protection: Option<Price>,
-    /// The `OrdStatus`.
-    pub(crate) status: char,
+    pub(crate) ord_status: OrdStatus,
     pub(crate) scale: Scale,
-    /// The `ClOrdID` of the request that caused it, if that is not the order's.
-    pub(crate) request: ClientOrderId,
-    /// The `OrigClOrdID`.
-    pub(crate) original: ClientOrderId,
-    /// In a drop copy: the port that the order was entered through.
-    pub(crate) copy_of: Option<(PortName, Option<Lei>)>,
+    /// The ids of the request that it answers. Without a `ClOrdID` it has that of the order.
+    pub(crate) ids: RequestIds,
+    /// In a drop copy, the origin of the order.
+    pub(crate) copy_of: Option<Parties>,
     pub(crate) text: Cow<'static, str>,
     /// The fields that tie it to a status request.
     pub(crate) echo: Echo,
 }
 
-/// Further fields of a report. They are written first, so a header field may lead them.
+/// The port through which an order was entered, and the LEI of its firm.
+#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
+pub(crate) struct Parties {
+    pub(crate) port: PortName,
+    pub(crate) lei: Option<Lei>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) enum OrdStatus {
+    PendingNew,
+    New,
+    PartiallyFilled,
+    Filled,
+    PendingCancel,
+    Canceled,
+    Expired,
+    Rejected,
+}
+
+/// Further tags and values of a report, mostly repeated from its request.
+///
+/// They are written first, so a header field may lead them.
 pub(crate) type Echo = Vec<(u32, String)>;
 
 /// The `ExecType`, with the fields that go with it.
@@ -113,9 +141,8 @@ pub(crate) enum ExecType {
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) struct OrderReject {
-    pub(crate) id: ExecId,
-    pub(crate) time: Nanos,
-    pub(crate) order: ClientOrderId,
+    pub(crate) stamp: Stamp,
+    pub(crate) cl_ord_id: ClientOrderId,
     /// Fields of the request, echoed so that the broker can identify the order.
     pub(crate) echo: Echo,
     /// An `OrdRejReason`.
@@ -129,10 +156,8 @@ pub(crate) struct OrderReject {
 pub(crate) struct CancelReject {
     pub(crate) time: Nanos,
     pub(crate) order: OrderRef,
-    /// An `OrdStatus`.
-    pub(crate) status: char,
-    pub(crate) request: ClientOrderId,
-    pub(crate) original: ClientOrderId,
+    pub(crate) ord_status: OrdStatus,
+    pub(crate) ids: RequestIds,
     pub(crate) is_replace: bool,
     /// Whether the request was rejected before: `PossResend`.
     pub(crate) is_repeated: bool,
@@ -155,9 +180,9 @@ pub(crate) struct MassCancelReport {
     /// The sequence of the event; 0 if the gateway rejected the request.
     pub(crate) event: u64,
     pub(crate) time: Nanos,
-    pub(crate) request: ClientOrderId,
+    pub(crate) cl_ord_id: ClientOrderId,
     /// The `MassCancelRequestType`.
-    pub(crate) kind: u8,
+    pub(crate) request_type: u8,
     /// `TotalAffectedOrders`; `None` if the request was rejected.
     pub(crate) affected: Option<u32>,
     /// Whether the report answers a resend, and so is not in the order of the log.
@@ -169,9 +194,9 @@ pub(crate) struct MassCancelReport {
 pub(crate) struct BusinessReject {
     /// The `MsgSeqNum` and `MsgType` of the rejected message.
     pub(crate) ref_seq_num: u64,
-    pub(crate) kind: String,
+    pub(crate) ref_msg_type: String,
     /// The `BusinessRejectRefID`; empty if the request has no id.
-    pub(crate) id: String,
+    pub(crate) ref_id: String,
     /// A `BusinessRejectReason`.
     pub(crate) reason: u32,
     pub(crate) text: Cow<'static, str>,
@@ -179,11 +204,47 @@ pub(crate) struct BusinessReject {
 
 impl BusinessReject {
     /// Values of `BusinessRejectReason`.
+    pub(crate) const OTHER: u32 = 0;
     pub(crate) const SYMBOL: u32 = 2;
     pub(crate) const NOT_AVAILABLE: u32 = 4;
 }
 
+impl MassCancelReport {
+    /// Values of `MassCancelRequestType`.
+    const ONE_SECURITY: u8 = b'1';
+    pub(crate) const ALL_ORDERS: u8 = b'7';
+
+    /// The `MassCancelRequestType` of an OUCH mass cancel with this symbol.
+    pub(crate) fn request_type_of(symbol: Symbol) -> u8 {
+        if symbol == Symbol::BLANK { Self::ALL_ORDERS } else { Self::ONE_SECURITY }
+    }
+}
+
+impl OrdStatus {
+    pub(crate) fn of(order: &Order) -> Self {
+        match order.status() {
+            // Busted shares do not return to the order, so it counts as canceled.
+            Status::Filled if order.busted > 0 => Self::Canceled,
+            Status::PartiallyFilled if order.net_executed() == 0 => Self::New,
+            Status::New => Self::New,
+            Status::PartiallyFilled => Self::PartiallyFilled,
+            Status::Filled => Self::Filled,
+            // Reports show the last order of a chain, never one that was replaced.
+            Status::Canceled | Status::Replaced => Self::Canceled,
+            Status::Expired => Self::Expired,
+        }
+    }
+}
+
 impl ExecId {
+    /// The sequence of the event, if the report is sent in the order of the log.
+    pub(crate) const fn event(self) -> Option<u64> {
+        match self {
+            Self::Event(id) => Some(id.event),
+            Self::Repeated(_) | Self::Gateway(_) => None,
+        }
+    }
+
     pub(crate) fn text(self) -> String {
         match self {
             Self::Event(id) | Self::Repeated(id) => id.text(),
@@ -203,8 +264,7 @@ impl EventId {
 }
 
 impl Report {
-    /// The `MsgType`.
-    pub(crate) fn kind(&self) -> MsgType {
+    pub(crate) fn msg_type(&self) -> MsgType {
         match self {
             Self::Execution(_) | Self::OrderReject(_) => MsgType::ExecutionReport,
             Self::CancelReject(_) => MsgType::OrderCancelReject,
@@ -218,7 +278,7 @@ impl Report {
         match self {
             Self::OrderReject(reject) if !reject.is_status => Some(reject.reason),
             Self::Execution(execution) if execution.exec_type == ExecType::Duplicate => {
-                Some(crate::orders::reject::DUPLICATE)
+                Some(reject::DUPLICATE)
             }
             _ => None,
         }
@@ -226,24 +286,22 @@ impl Report {
 
     /// The sequence of the reported event, if any. Each event is reported once.
     pub(crate) fn event(&self) -> Option<u64> {
-        let id = match self {
-            Self::Execution(execution) => execution.id,
-            Self::OrderReject(reject) => reject.id,
-            Self::MassCancel(report) => {
-                return Some(report.event).filter(|event| *event > 0 && !report.is_repeated);
+        match self {
+            Self::Execution(execution) => execution.stamp.exec_id.event(),
+            Self::OrderReject(reject) => reject.stamp.exec_id.event(),
+            Self::MassCancel(report) if report.event > 0 && !report.is_repeated => {
+                Some(report.event)
             }
-            Self::CancelReject(_) | Self::BusinessReject(_) => return None,
-        };
-        match id {
-            ExecId::Event(id) => Some(id.event),
-            ExecId::Repeated(_) | ExecId::Gateway(_) => None,
+            Self::MassCancel(_) | Self::CancelReject(_) | Self::BusinessReject(_) => None,
         }
     }
 
     /// Whether the report has `PossResend` by itself.
     pub(crate) fn is_repeated(&self) -> bool {
         match self {
-            Self::OrderReject(reject) => reject.echo.first().is_some_and(|(tag, _)| *tag == 97),
+            Self::OrderReject(reject) => {
+                reject.echo.first().is_some_and(|(tag, _)| *tag == tag::POSS_RESEND)
+            }
             Self::CancelReject(reject) => reject.is_repeated,
             Self::MassCancel(report) => report.is_repeated,
             Self::Execution(_) | Self::BusinessReject(_) => false,

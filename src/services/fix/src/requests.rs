@@ -8,43 +8,90 @@ use std::collections::{BTreeMap, BTreeSet, HashMap, VecDeque};
 use std::ops::Range;
 use std::time::{Duration, Instant};
 
+use rialto_broker::ledger::Order;
 use rialto_broker::terms::Terms;
 use rialto_protocol::types::{AccountId, ClientOrderId, Symbol};
 use rialto_protocol::wire::ouch::{Enter, MassCancel, Options, Replace};
+use serde::{Deserialize, Serialize};
 
-use crate::execution_reports::Age;
-use crate::mass_cancels::MassCancels;
+use crate::execution_reports::StopExposure;
+use crate::mass_cancels::{MassCancels, Scope};
 use crate::refusals::Refusals;
 use crate::report::{Echo, MassCancelReport, Report};
 use crate::sweeps::Sweeps;
+
+/// The `UserRefIdx` on which the gateway enters its orders.
+pub(crate) const OWN_CHANNEL: u8 = 0;
+/// The `MsgType` of an `OrderMassStatusRequest`.
+pub(crate) const ORDER_MASS_STATUS_REQUEST: &str = "AF";
+/// Limit on the steps along replaces that are refused or in flight. A cancel that stops short is
+/// ignored by the exchange, and then sent again.
+pub(crate) const CHAIN_STEPS_MAX: usize = 16;
 
 /// A broker's request in OUCH form. Its `UserRefNum`, and that of the order that it cancels or
 /// replaces, are filled in when it is sent.
 #[derive(Clone, Debug)]
 pub(crate) enum Request {
-    Enter(Enter, Options, Terms),
-    /// The flag says that it only lowers the quantity.
-    Replace(Replace, Options, Terms, bool),
+    NewOrder {
+        message: Enter,
+        options: Options,
+        terms: Terms,
+    },
+    Replace {
+        message: Replace,
+        options: Options,
+        terms: Terms,
+        /// Whether it only lowers the quantity.
+        is_reduction: bool,
+    },
     Cancel,
     MassCancel {
         message: MassCancel,
         options: Options,
-        kind: u8,
+        /// The `MassCancelRequestType`.
+        request_type: u8,
     },
-    /// Answered from the view, once the exchange has answered all earlier requests.
+    /// Answered from the market state, once the exchange has answered all earlier requests.
     Query(Box<Query>),
     /// Answered by the gateway at once.
     Local,
 }
 
 impl Request {
-    /// Whether the request makes an order if it is accepted.
+    /// The terms of the order that the request makes if it is accepted.
+    pub(crate) const fn terms(&self) -> Option<&Terms> {
+        match self {
+            Self::NewOrder { terms, .. } | Self::Replace { terms, .. } => Some(terms),
+            Self::Cancel | Self::MassCancel { .. } | Self::Query(_) | Self::Local => None,
+        }
+    }
+
     pub(crate) const fn makes_order(&self) -> bool {
-        matches!(self, Self::Enter(..) | Self::Replace(..))
+        self.terms().is_some()
     }
 
     pub(crate) const fn adds_risk(&self) -> bool {
-        matches!(self, Self::Enter(..) | Self::Replace(.., false))
+        matches!(self, Self::NewOrder { .. } | Self::Replace { is_reduction: false, .. })
+    }
+
+    /// The orders that the request covers, if it is a mass cancel.
+    pub(crate) const fn scope(&self) -> Option<Scope> {
+        let Self::MassCancel { message, options, .. } = self else { return None };
+        Some(Scope { symbol: message.symbol, side: options.side })
+    }
+}
+
+/// An id that a request lacks is [`ClientOrderId::NONE`].
+#[derive(Clone, Copy, Debug, Default, Serialize, Deserialize)]
+pub(crate) struct RequestIds {
+    pub(crate) cl_ord_id: ClientOrderId,
+    pub(crate) orig_cl_ord_id: ClientOrderId,
+}
+
+impl RequestIds {
+    /// The ids of a request that names no earlier order.
+    pub(crate) const fn new(cl_ord_id: ClientOrderId) -> Self {
+        Self { cl_ord_id, orig_cl_ord_id: ClientOrderId::NONE }
     }
 }
 
@@ -58,21 +105,56 @@ pub(crate) struct Query {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum QueryKind {
-    /// An `OrderStatusRequest`, or a resend of a request that was carried out.
+    /// An `OrderStatusRequest`.
     Status,
     /// A new order with a used `ClOrdID`.
     Duplicate,
-    /// An `OrderMassStatusRequest`, with its filters.
-    MassStatus { symbol: Option<Symbol>, side: Option<u8>, account: Option<AccountId> },
+    /// An `OrderMassStatusRequest`.
+    MassStatus(MassStatusFilter),
+}
+
+impl QueryKind {
+    /// The `MsgType` of the request.
+    pub(crate) const fn msg_type(self) -> &'static str {
+        match self {
+            Self::Status => "H",
+            Self::Duplicate => "D",
+            Self::MassStatus(_) => ORDER_MASS_STATUS_REQUEST,
+        }
+    }
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct MassStatusFilter {
+    pub(crate) symbol: Option<Symbol>,
+    pub(crate) side: Option<u8>,
+    pub(crate) account: Option<AccountId>,
+}
+
+impl MassStatusFilter {
+    pub(crate) fn matches(self, order: &Order) -> bool {
+        self.symbol.is_none_or(|symbol| order.symbol == symbol)
+            && self.side.is_none_or(|side| order.side == side)
+            && self.account.is_none_or(|account| order.account == account)
+    }
 }
 
 /// An order as OUCH names it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub(crate) struct Target {
-    /// The `UserRefIdx`. The gateway enters its own orders on channel 0.
-    pub(crate) channel: u8,
-    /// The `UserRefNum`.
-    pub(crate) number: u32,
+pub(crate) struct OuchOrder {
+    pub(crate) user_ref_idx: u8,
+    pub(crate) user_ref_num: u32,
+}
+
+impl OuchOrder {
+    /// An order that the gateway has entered.
+    pub(crate) const fn own(user_ref_num: u32) -> Self {
+        Self { user_ref_idx: OWN_CHANNEL, user_ref_num }
+    }
+
+    pub(crate) const fn of(order: &Order) -> Self {
+        Self { user_ref_idx: order.channel, user_ref_num: order.number.0 }
+    }
 }
 
 /// A request whose answer is not journaled yet.
@@ -81,21 +163,19 @@ pub(crate) struct PendingRequest {
     /// The `MsgSeqNum` of the request; 0 after a sequence reset.
     pub(crate) seq_num: u64,
     pub(crate) request: Request,
-    /// The request's `ClOrdID` and `OrigClOrdID`.
-    pub(crate) id: ClientOrderId,
-    pub(crate) original: ClientOrderId,
-    /// Its own `UserRefNum` in the current OUCH session. A cancel has none.
-    pub(crate) number: Option<u32>,
+    pub(crate) ids: RequestIds,
+    /// Its own number, once it is sent in the current OUCH session. A cancel has none.
+    pub(crate) user_ref_num: Option<u32>,
     /// The order that it named when it was sent.
-    pub(crate) target: Option<Target>,
+    pub(crate) target: Option<OuchOrder>,
     /// Whether an earlier OUCH session may have delivered it. Then only the log can tell its fate,
     /// and it never times out.
-    pub(crate) is_in_doubt: bool,
+    pub(crate) may_be_delivered: bool,
     /// Whether its message has `PossDupFlag` or `PossResend`.
     pub(crate) is_resend: bool,
     /// Whether another gateway may have answered it, so that it must not add risk.
-    pub(crate) is_doubted: bool,
-    pub(crate) age: Age,
+    pub(crate) may_be_answered_elsewhere: bool,
+    pub(crate) stop_exposure: StopExposure,
     /// Once a mass cancel is closed, the orders that its [sweep](Sweeps) has canceled.
     pub(crate) swept: u32,
     pub(crate) received: Instant,
@@ -107,17 +187,60 @@ pub(crate) struct PendingRequest {
 /// Identifies a pending request; rises in order of arrival.
 pub(crate) type RequestKey = u64;
 
-/// A request that has just been closed, and must get its answer.
-pub(crate) type Closed = (RequestKey, PendingRequest);
+/// A request that no longer waits, and must now get its answer.
+#[derive(Clone, Debug)]
+pub(crate) struct ClosedRequest {
+    pub(crate) key: RequestKey,
+    pub(crate) pending: PendingRequest,
+}
+
+impl ClosedRequest {
+    /// The request must have been taken from the queue of queries.
+    pub(crate) fn query(&self) -> &Query {
+        let Request::Query(query) = &self.pending.request else {
+            unreachable!("the queue of queries has no other requests")
+        };
+        query
+    }
+}
+
+/// A resent message whose outcome is in the unread part of the log.
+#[derive(Debug)]
+pub(crate) struct Deferred {
+    /// A pending request that keeps its place in the order, and its `MsgSeqNum` unanswered.
+    pub(crate) placeholder: RequestKey,
+    pub(crate) frame: Vec<u8>,
+}
 
 /// A message of the current OUCH session.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Sent {
-    Numbered(RequestKey, u32),
+    Numbered { key: RequestKey, user_ref_num: u32 },
     Cancel(RequestKey),
     Barrier,
 }
 
+/// The OUCH message that an event answers.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Answered {
+    Request {
+        user_ref_num: u32,
+    },
+    /// The oldest barrier: an Account Query that follows cancels and replaces.
+    Barrier,
+}
+
+/// What an answer in the log tells about the requests that were sent.
+#[derive(Debug, Default, PartialEq, Eq)]
+pub(crate) struct Reached {
+    /// The earlier requests that are still unanswered, oldest first.
+    pub(crate) ignored: Vec<RequestKey>,
+    /// `None` for a barrier, and for a request of another process.
+    pub(crate) answered: Option<RequestKey>,
+}
+
+/// A request for the exchange is added, marked as sent, closed by its answer, and removed when that
+/// answer is journaled. It is in flight until it is closed.
 #[derive(Debug, Default)]
 pub(crate) struct Requests {
     all: BTreeMap<RequestKey, PendingRequest>,
@@ -132,13 +255,11 @@ pub(crate) struct Requests {
     /// The `UserRefNum`s in `sent`.
     numbers: Range<u32>,
     /// The unanswered cancels and replaces that were sent, oldest first.
-    by_target: HashMap<Target, VecDeque<RequestKey>>,
+    by_target: HashMap<OuchOrder, VecDeque<RequestKey>>,
     /// The cancels and replaces sent since the last barrier.
     unguarded: Vec<RequestKey>,
     queries: VecDeque<RequestKey>,
-    /// Resent messages whose outcome is in the unread part of the log. Each has a placeholder in
-    /// `all`, which keeps its place in the order and its `MsgSeqNum` unanswered.
-    pub(crate) deferred: Vec<(RequestKey, Vec<u8>)>,
+    pub(crate) deferred: Vec<Deferred>,
     /// When the log last showed the start of an OUCH session.
     pub(crate) synced: Option<Instant>,
     pub(crate) refusals: Refusals,
@@ -147,23 +268,17 @@ pub(crate) struct Requests {
 }
 
 impl PendingRequest {
-    /// A request with its `MsgSeqNum`, `ClOrdID` and `OrigClOrdID`.
-    pub(crate) fn new(
-        seq_num: u64,
-        request: Request,
-        (id, original): (ClientOrderId, ClientOrderId),
-    ) -> Self {
+    pub(crate) fn new(seq_num: u64, request: Request, ids: RequestIds) -> Self {
         Self {
             seq_num,
             request,
-            id,
-            original,
-            number: None,
+            ids,
+            user_ref_num: None,
             target: None,
-            is_in_doubt: false,
+            may_be_delivered: false,
             is_resend: false,
-            is_doubted: false,
-            age: Age::default(),
+            may_be_answered_elsewhere: false,
+            stop_exposure: StopExposure::default(),
             swept: 0,
             received: Instant::now(),
             sent: None,
@@ -174,21 +289,23 @@ impl PendingRequest {
 
 impl Requests {
     pub(crate) fn add(&mut self, pending: PendingRequest) -> RequestKey {
+        let key = self.next_key;
         self.next_key += 1;
-        self.insert(self.next_key - 1, pending)
+        self.insert(key, pending)
     }
 
     /// Adds a request under a new key, or in the place of its placeholder.
     pub(crate) fn insert(&mut self, key: RequestKey, pending: PendingRequest) -> RequestKey {
+        assert!(key < self.next_key, "keys are given out by `add`");
         match pending.request {
             Request::Local => {}
             Request::Query(_) => self.queries.push_back(key),
             _ => {
-                if !pending.is_in_doubt {
-                    self.refusals.forget(pending.id);
+                if !pending.may_be_delivered {
+                    self.refusals.forget(pending.ids.cl_ord_id);
                 }
                 self.unanswered.insert(key);
-                self.by_id.entry(pending.id).or_insert(key);
+                self.by_id.entry(pending.ids.cl_ord_id).or_insert(key);
                 self.unsent.push_back(key);
             }
         }
@@ -198,6 +315,7 @@ impl Requests {
 
     /// Removes a request whose answer is journaled, or that needs none.
     pub(crate) fn remove(&mut self, key: RequestKey) {
+        assert!(!self.unanswered.contains(&key), "a request is closed before it is removed");
         self.all.remove(&key);
     }
 
@@ -216,12 +334,20 @@ impl Requests {
 
     /// Handles a sequence reset, after which the broker cannot resend these requests.
     pub(crate) fn reset_seq_nums(&mut self) {
-        self.all.values_mut().for_each(|pending| pending.seq_num = 0);
-        self.mass_cancels.pass(u64::MAX);
+        for pending in self.all.values_mut() {
+            pending.seq_num = 0;
+        }
+        self.mass_cancels.forget_unclaimed();
+    }
+
+    /// A trading day begins, in which all `ClOrdID`s are free again.
+    pub(crate) fn forget_outcomes(&mut self) {
+        self.refusals = Refusals::default();
+        self.mass_cancels = MassCancels::default();
     }
 
     /// Whether an OUCH session has begun in this process. Until then, requests that the previous
-    /// process sent may be missing from the view.
+    /// process sent may be missing from the market state.
     pub(crate) const fn has_synced(&self) -> bool {
         self.synced.is_some()
     }
@@ -240,20 +366,35 @@ impl Requests {
     /// The firm is stopped: the pending orders and replaces must not be sent any more.
     pub(crate) fn note_stop(&mut self) {
         for pending in self.all.values_mut() {
-            pending.age.has_met_stop = pending.request.makes_order();
+            pending.stop_exposure.overlaps_stop = pending.request.makes_order();
         }
     }
 
-    /// The request with this `ClOrdID` that waits for the exchange.
-    pub(crate) fn under_way(&self, id: ClientOrderId) -> Option<(RequestKey, &PendingRequest)> {
-        let key = *self.by_id.get(&id)?;
-        Some((key, self.get(key)?))
+    /// Whether a request with this `ClOrdID` waits for the exchange.
+    pub(crate) fn is_in_flight(&self, cl_ord_id: ClientOrderId) -> bool {
+        self.by_id.contains_key(&cl_ord_id)
+    }
+
+    /// The order or replace with this `ClOrdID` that arrived before the request `later`, and waits
+    /// for the exchange.
+    pub(crate) fn order_in_flight_before(
+        &self,
+        later: RequestKey,
+        cl_ord_id: ClientOrderId,
+    ) -> Option<&PendingRequest> {
+        let key = self.by_id.get(&cl_ord_id).filter(|key| **key < later)?;
+        self.get(*key).filter(|pending| pending.request.makes_order())
+    }
+
+    /// This id, and if it is that of a refused replace or of a cancel, the ids before it.
+    pub(crate) fn ids_of_chain(&self, id: ClientOrderId) -> impl Iterator<Item = ClientOrderId> {
+        std::iter::successors(Some(id), |id| self.refusals.original_of(*id)).take(CHAIN_STEPS_MAX)
     }
 
     /// The order that will take this one's place if the oldest request for it is carried out.
-    pub(crate) fn successor(&self, order: Target) -> Option<Target> {
-        let number = self.get(*self.by_target.get(&order)?.front()?)?.number?;
-        Some(Target { channel: 0, number })
+    pub(crate) fn successor(&self, order: OuchOrder) -> Option<OuchOrder> {
+        let oldest = self.by_target.get(&order)?.front()?;
+        self.get(*oldest)?.user_ref_num.map(OuchOrder::own)
     }
 
     /// Begins an OUCH session, in which all unanswered requests are unsent. Returns their number.
@@ -261,12 +402,14 @@ impl Requests {
         self.sent.clear();
         self.by_target.clear();
         self.unguarded.clear();
-        (self.numbers, self.synced) = (next..next, Some(Instant::now()));
+        self.numbers = next..next;
+        self.synced = Some(Instant::now());
         self.unsent = self.unanswered.iter().copied().collect();
         for key in &self.unsent {
             if let Some(pending) = self.all.get_mut(key) {
-                pending.is_in_doubt |= pending.sent.take().is_some();
-                (pending.number, pending.target) = (None, None);
+                pending.may_be_delivered |= pending.sent.take().is_some();
+                pending.user_ref_num = None;
+                pending.target = None;
             }
         }
         self.unsent.len()
@@ -282,22 +425,24 @@ impl Requests {
         &mut self,
         key: RequestKey,
         next: &mut u32,
-        target: Option<Target>,
+        target: Option<OuchOrder>,
     ) -> Option<&PendingRequest> {
         if !self.unanswered.contains(&key) {
             return None;
         }
         let pending = self.all.get_mut(&key)?;
-        (pending.target, pending.sent) = (target, Some(Instant::now()));
-        // A cancel that overtakes deferred resends is not past them.
+        pending.target = target;
+        pending.sent = Some(Instant::now());
+        // A broker that sends a new request has finished its resends, unless that request is a
+        // cancel that overtakes deferred ones.
         if !pending.is_resend && self.deferred.is_empty() {
-            self.mass_cancels.pass(u64::MAX);
+            self.mass_cancels.forget_unclaimed();
         }
         if matches!(pending.request, Request::Cancel) {
             self.sent.push_back(Sent::Cancel(key));
         } else {
-            pending.number = Some(*next);
-            self.sent.push_back(Sent::Numbered(key, *next));
+            pending.user_ref_num = Some(*next);
+            self.sent.push_back(Sent::Numbered { key, user_ref_num: *next });
             *next += 1;
             self.numbers.end = *next;
         }
@@ -316,17 +461,18 @@ impl Requests {
     /// Records that a cancel is sent before its OUCH session has begun, which will send it again if
     /// it is still unanswered. Returns the orders to cancel, oldest first: a replace that the last
     /// session sent may have been lost.
-    pub(crate) fn mark_sent_early(&mut self, key: RequestKey, target: Target) -> Vec<Target> {
+    pub(crate) fn mark_sent_early(&mut self, key: RequestKey, target: OuchOrder) -> Vec<OuchOrder> {
         self.forget_target(key);
+        // A cancel takes no `UserRefNum`.
         if self.mark_sent(key, &mut 0, Some(target)).is_none() {
             return Vec::new();
         }
-        self.all.entry(key).and_modify(|pending| pending.is_in_doubt = true);
+        self.all.entry(key).and_modify(|pending| pending.may_be_delivered = true);
         let mut chain = vec![target];
-        if self.numbers.contains(&target.number) {
+        if self.numbers.contains(&target.user_ref_num) {
             for sent in self.sent.iter().rev() {
-                if let Sent::Numbered(key, number) = *sent
-                    && chain.last() == Some(&Target { channel: 0, number })
+                if let Sent::Numbered { key, user_ref_num } = *sent
+                    && chain.last() == Some(&OuchOrder::own(user_ref_num))
                 {
                     chain.extend(self.get(key).and_then(|pending| pending.target));
                 }
@@ -340,12 +486,12 @@ impl Requests {
     /// before, and must spare the orders since then.
     pub(crate) fn begin_sweep(&mut self, key: RequestKey, messages_per_second: u32) {
         if let Some(pending) = self.all.get_mut(&key)
-            && let Request::MassCancel { message, options, .. } = &pending.request
+            && let Some(scope) = pending.request.scope()
             && !pending.is_resend
             && self.unanswered.contains(&key)
         {
-            self.sweeps.begin(key, (message.symbol, options.side), messages_per_second);
-            pending.is_in_doubt = true;
+            self.sweeps.begin(key, scope, messages_per_second);
+            pending.may_be_delivered = true;
         }
     }
 
@@ -353,7 +499,9 @@ impl Requests {
     pub(crate) fn send_again(&mut self, key: RequestKey) {
         self.forget_target(key);
         if let Some(pending) = self.all.get_mut(&key) {
-            (pending.target, pending.sent, pending.is_in_doubt) = (None, None, false);
+            pending.target = None;
+            pending.sent = None;
+            pending.may_be_delivered = false;
             self.unsent.push_back(key);
         }
     }
@@ -367,30 +515,35 @@ impl Requests {
         is_needed
     }
 
-    /// The log has the answer to the request with this `UserRefNum`, or with `None` to the oldest
-    /// barrier. Returns the earlier requests that were ignored, and the one that is answered.
-    pub(crate) fn reached(&mut self, number: Option<u32>) -> (Vec<RequestKey>, Option<RequestKey>) {
-        let mut ignored = Vec::new();
-        let is_ours = match number {
-            Some(number) => self.numbers.contains(&number),
-            None => self.sent.contains(&Sent::Barrier),
+    /// The log has the answer to this message, so the exchange has handled all earlier ones.
+    pub(crate) fn advance_to(&mut self, answered: Answered) -> Reached {
+        let mut reached = Reached::default();
+        let is_of_this_session = match answered {
+            Answered::Request { user_ref_num } => self.numbers.contains(&user_ref_num),
+            Answered::Barrier => self.sent.contains(&Sent::Barrier),
         };
-        while is_ours && let Some(sent) = self.sent.pop_front() {
-            let key = match sent {
-                Sent::Barrier if number.is_none() => break,
+        if !is_of_this_session {
+            return reached;
+        }
+        while let Some(sent) = self.sent.pop_front() {
+            let earlier = match sent {
+                Sent::Barrier if answered == Answered::Barrier => break,
                 Sent::Barrier => continue,
                 Sent::Cancel(key) => key,
-                Sent::Numbered(key, its_number) => {
-                    self.numbers.start = its_number + 1;
-                    if number == Some(its_number) {
-                        return (ignored, Some(key));
+                Sent::Numbered { key, user_ref_num } => {
+                    self.numbers.start = user_ref_num + 1;
+                    if answered == (Answered::Request { user_ref_num }) {
+                        reached.answered = Some(key);
+                        break;
                     }
                     key
                 }
             };
-            ignored.extend(self.unanswered.get(&key));
+            if self.unanswered.contains(&earlier) {
+                reached.ignored.push(earlier);
+            }
         }
-        (ignored, None)
+        reached
     }
 
     /// Remembers what a resend of the request that this report answers must be told.
@@ -402,48 +555,49 @@ impl Requests {
     }
 
     /// Closes a resent mass cancel if its outcome is known, and returns that.
-    pub(crate) fn close_by_outcome(&mut self, key: RequestKey) -> Option<MassCancelReport> {
+    pub(crate) fn close_resent_mass_cancel(&mut self, key: RequestKey) -> Option<MassCancelReport> {
         let pending = self.all.get(&key).filter(|pending| pending.is_resend)?;
-        let outcome = self.mass_cancels.outcome(pending.id, &pending.request)?;
+        let outcome = self.mass_cancels.outcome(pending.ids.cl_ord_id, &pending.request)?;
         self.close(key).map(|_| outcome)
     }
 
     /// Closes the oldest request that names this order.
-    pub(crate) fn close_for(&mut self, order: Target) -> Option<Closed> {
+    pub(crate) fn close_for(&mut self, order: OuchOrder) -> Option<ClosedRequest> {
         self.close(*self.by_target.get(&order)?.front()?)
     }
 
     /// Closes all unanswered requests.
-    pub(crate) fn close_all(&mut self) -> Vec<Closed> {
-        let keys: Vec<_> = self.unanswered.iter().copied().collect();
-        keys.into_iter().filter_map(|key| self.close(key)).collect()
+    pub(crate) fn close_all(&mut self) -> Vec<ClosedRequest> {
+        self.unanswered().into_iter().filter_map(|key| self.close(key)).collect()
     }
 
     /// Closes the requests that have never reached the exchange and arrived more than `age` ago.
-    pub(crate) fn close_stale(&mut self, age: Duration) -> Vec<Closed> {
-        let mut stale = Vec::new();
+    pub(crate) fn close_overdue(&mut self, age: Duration) -> Vec<ClosedRequest> {
+        let mut overdue = Vec::new();
         self.unsent.retain(|key| {
             let Some(pending) = self.all.get(key) else { return false };
-            let is_stale = !pending.is_in_doubt && pending.received.elapsed() > age;
-            stale.extend(is_stale.then_some(*key));
-            !is_stale
+            let is_overdue = !pending.may_be_delivered && pending.received.elapsed() > age;
+            if is_overdue {
+                overdue.push(*key);
+            }
+            !is_overdue
         });
-        stale.into_iter().filter_map(|key| self.close(key)).collect()
+        overdue.into_iter().filter_map(|key| self.close(key)).collect()
     }
 
     /// Marks a request as answered; `None` if it already was.
-    pub(crate) fn close(&mut self, key: RequestKey) -> Option<Closed> {
+    pub(crate) fn close(&mut self, key: RequestKey) -> Option<ClosedRequest> {
         if !self.unanswered.remove(&key) {
             return None;
         }
         self.forget_target(key);
-        let pending = self.all.get_mut(&key)?;
+        let pending = self.all.get_mut(&key).expect("an unanswered request is pending");
         pending.exchange_latency = pending.sent.map(|sent| sent.elapsed());
         pending.swept = self.sweeps.finish(key);
-        if self.by_id.get(&pending.id) == Some(&key) {
-            self.by_id.remove(&pending.id);
+        if self.by_id.get(&pending.ids.cl_ord_id) == Some(&key) {
+            self.by_id.remove(&pending.ids.cl_ord_id);
         }
-        Some((key, pending.clone()))
+        Some(ClosedRequest { key, pending: pending.clone() })
     }
 
     fn forget_target(&mut self, key: RequestKey) {
@@ -462,20 +616,24 @@ impl Requests {
     }
 
     /// Takes the oldest query if all requests before it are answered.
-    pub(crate) fn next_due_query(&mut self) -> Option<Closed> {
+    pub(crate) fn take_due_query(&mut self) -> Option<ClosedRequest> {
         let first = self.unanswered.first().copied();
-        self.next_query_if(|key, _| first.is_none_or(|first| key < first))
+        self.take_query_if(|key, _| first.is_none_or(|first| key < first))
     }
 
-    /// Takes the oldest query if it meets the condition.
-    pub(crate) fn next_query_if(
+    /// Takes the oldest query if it has waited for `age` or longer.
+    pub(crate) fn take_query_older_than(&mut self, age: Duration) -> Option<ClosedRequest> {
+        self.take_query_if(|_, pending| pending.received.elapsed() >= age)
+    }
+
+    fn take_query_if(
         &mut self,
         condition: impl Fn(RequestKey, &PendingRequest) -> bool,
-    ) -> Option<Closed> {
+    ) -> Option<ClosedRequest> {
         let key = *self.queries.front()?;
         let pending = self.all.get(&key).filter(|pending| condition(key, pending))?;
         self.queries.pop_front();
-        Some((key, pending.clone()))
+        Some(ClosedRequest { key, pending: pending.clone() })
     }
 }
 
@@ -486,15 +644,15 @@ mod tests {
     use super::*;
     use crate::report::MassCancelReport;
 
-    const ORDER: Option<Target> = Some(Target { channel: 0, number: 7 });
+    const ORDER: Option<OuchOrder> = Some(OuchOrder::own(7));
 
     fn add(requests: &mut Requests, request: Request) -> RequestKey {
-        requests.add(PendingRequest::new(1, request, Default::default()))
+        requests.add(PendingRequest::new(1, request, RequestIds::default()))
     }
 
     fn mass_cancel() -> Request {
         let message = MassCancel::new(UserRefNum::NONE, Symbol::BLANK);
-        Request::MassCancel { message, options: Options::default(), kind: b'7' }
+        Request::MassCancel { message, options: Options::default(), request_type: b'7' }
     }
 
     fn send(requests: &mut Requests, next: &mut u32, request: Request) -> RequestKey {
@@ -511,15 +669,15 @@ mod tests {
         let ran = MassCancelReport {
             event: 5,
             time: Nanos::ZERO,
-            request,
-            kind: b'7',
+            cl_ord_id: request,
+            request_type: b'7',
             affected: Some(1),
             is_repeated: false,
             text: "".into(),
         };
-        requests.mass_cancels.add_unclaimed((Symbol::BLANK, Options::default().side), ran);
+        requests.mass_cancels.add_unclaimed(mass_cancel().scope().unwrap(), ran);
         let placeholder = add(&mut requests, Request::Local);
-        requests.deferred.push((placeholder, Vec::new()));
+        requests.deferred.push(Deferred { placeholder, frame: Vec::new() });
         let cancel = add(&mut requests, Request::Cancel);
         requests.mark_sent_early(cancel, ORDER.unwrap());
         assert!(requests.awaits_exchange() && !requests.awaits_orders());
@@ -535,12 +693,24 @@ mod tests {
         let before_barrier = send(&mut requests, &mut next, Request::Cancel);
         assert!(requests.needs_barrier() && !requests.needs_barrier());
         send(&mut requests, &mut next, Request::Cancel);
-        assert_eq!(requests.close_for(ORDER.unwrap()).unwrap().0, first);
+        assert_eq!(requests.close_for(ORDER.unwrap()).unwrap().key, first);
         // An answer to a request of another process says nothing.
-        assert_eq!(requests.reached(Some(7)), (vec![], None));
-        assert_eq!(requests.reached(Some(8)), (vec![second], Some(numbered)));
-        assert_eq!(requests.reached(None), (vec![before_barrier], None));
-        assert_eq!(requests.reached(None), (vec![], None));
+        assert_eq!(
+            requests.advance_to(Answered::Request { user_ref_num: 7 }),
+            Reached { ignored: vec![], answered: None }
+        );
+        assert_eq!(
+            requests.advance_to(Answered::Request { user_ref_num: 8 }),
+            Reached { ignored: vec![second], answered: Some(numbered) }
+        );
+        assert_eq!(
+            requests.advance_to(Answered::Barrier),
+            Reached { ignored: vec![before_barrier], answered: None }
+        );
+        assert_eq!(
+            requests.advance_to(Answered::Barrier),
+            Reached { ignored: vec![], answered: None }
+        );
     }
 
     #[test]
@@ -550,10 +720,10 @@ mod tests {
         let unsent = add(&mut requests, mass_cancel());
         assert!(requests.close(answered).is_some());
         assert_eq!(requests.begin_ouch_session(2), 2);
-        assert!(requests.close_stale(Duration::MAX).is_empty());
+        assert!(requests.close_overdue(Duration::MAX).is_empty());
         requests.all.values_mut().for_each(|pending| pending.received -= Duration::from_secs(2));
-        let stale = requests.close_stale(Duration::from_secs(1));
-        assert_eq!(stale.iter().map(|(key, _)| *key).collect::<Vec<_>>(), [unsent]);
+        let overdue = requests.close_overdue(Duration::from_secs(1));
+        assert_eq!(overdue.iter().map(|closed| closed.key).collect::<Vec<_>>(), [unsent]);
         assert_eq!(requests.begin_ouch_session(2), 1);
         assert_eq!((requests.next_unsent(), requests.next_unsent()), (Some(in_doubt), None));
     }
@@ -566,11 +736,12 @@ mod tests {
         let replace = add(&mut requests, mass_cancel());
         requests.next_unsent();
         requests.mark_sent(replace, &mut next, ORDER);
-        let (cancel, new) = (add(&mut requests, Request::Cancel), Target { channel: 0, number: 8 });
+        let cancel = add(&mut requests, Request::Cancel);
+        let new = OuchOrder::own(8);
         assert_eq!(requests.mark_sent_early(cancel, new), [ORDER.unwrap(), new]);
         requests.all.values_mut().for_each(|pending| pending.received -= Duration::from_secs(2));
-        assert!(requests.close_stale(Duration::from_secs(1)).is_empty());
-        assert_eq!(requests.close_for(new).unwrap().0, cancel);
+        assert!(requests.close_overdue(Duration::from_secs(1)).is_empty());
+        assert_eq!(requests.close_for(new).unwrap().key, cancel);
     }
 
     #[test]
@@ -579,9 +750,9 @@ mod tests {
         let query = Request::Query(Box::new(Query { kind: QueryKind::Status, echo: Vec::new() }));
         let [earlier, query, _later] =
             [Request::Cancel, query, Request::Cancel].map(|request| add(&mut requests, request));
-        assert!(requests.next_due_query().is_none());
+        assert!(requests.take_due_query().is_none());
         requests.close(earlier);
-        assert_eq!(requests.next_due_query().unwrap().0, query);
+        assert_eq!(requests.take_due_query().unwrap().key, query);
         assert!(!requests.has_queries());
     }
 }

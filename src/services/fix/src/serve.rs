@@ -29,7 +29,7 @@ use tokio::time::{sleep, timeout};
 use crate::counters::Files;
 use crate::gateway::{Gateway, Options};
 use crate::listener::Listener;
-use crate::log_follower::Stop;
+use crate::log_follower::Exit;
 use crate::rules::dictionaries;
 use crate::takeover::Host;
 use crate::{Failure, control};
@@ -101,8 +101,8 @@ const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(2);
 
 pub(crate) fn run(args: &Args) -> Result<(), Failure> {
     let config = Config::load(&args.config)?;
-    let (stops, stopped) = mpsc::unbounded_channel();
-    let options = args.options(&config, &stops)?;
+    let (exits, exit_requests) = mpsc::unbounded_channel();
+    let options = args.options(&config, &exits)?;
     become_owner(&options.state);
     let mut runtime = Builder::new_multi_thread();
     if options.spins {
@@ -110,12 +110,12 @@ pub(crate) fn run(args: &Args) -> Result<(), Failure> {
         runtime.worker_threads(1);
     }
     let runtime = runtime.on_thread_start(prefer_short_slices).enable_all().build()?;
-    let Err(stop) = runtime.block_on(serve(args, &config, options, stops, stopped));
+    let Err(exit) = runtime.block_on(serve(args, &config, options, exits, exit_requests));
     runtime.shutdown_timeout(SHUTDOWN_TIMEOUT);
-    match stop {
-        Stop::Requested => Ok(()),
-        Stop::Failed(failure) => Err(failure),
-        Stop::Again(why) => {
+    match exit {
+        Exit::Requested => Ok(()),
+        Exit::Failed(failure) => Err(failure),
+        Exit::Restart(why) => {
             tracing::warn!("{why}; the gateway starts again");
             Err(execute_again().into())
         }
@@ -126,21 +126,18 @@ async fn serve(
     args: &Args,
     config: &Config,
     options: Options,
-    stops: mpsc::UnboundedSender<Stop>,
-    mut stopped: mpsc::UnboundedReceiver<Stop>,
-) -> Result<Infallible, Stop> {
-    let (stop, is_reload_due) = (signals::stop()?.shared(), signals::reload()?);
+    exits: mpsc::UnboundedSender<Exit>,
+    mut exit_requests: mpsc::UnboundedReceiver<Exit>,
+) -> Result<Infallible, Exit> {
+    let stop = signals::stop()?.shared();
+    let is_reload_due = signals::reload()?;
     raise_file_limit()?;
     let plane = options.plane.clone();
-    let (configured, venue) = (options.read()?, plane.venue());
+    let venue = plane.venue();
+    let configured = options.read()?;
     if configured.is_empty() {
         // The address and the state directory stay free for a separate gateway.
-        tracing::info!("the venue has no FIX session; add one to [fix], and reload");
-        while !is_reload_due.load(Ordering::Relaxed) && !stop.load(Ordering::Relaxed) {
-            sleep(POLL_INTERVAL).await;
-        }
-        let is_stopped = stop.load(Ordering::Relaxed);
-        return Err(if is_stopped { Stop::Requested } else { Stop::Again("a reload is due") });
+        return Err(await_sessions(&is_reload_due, &stop).await);
     }
     let in_state =
         |error: io::Error| Failure::File { path: options.state.clone(), why: error.to_string() };
@@ -162,7 +159,7 @@ async fn serve(
     // Preload the dictionaries; otherwise the first invalid message would wait for them.
     thread::Builder::new().name("dictionaries".to_owned()).spawn(dictionaries)?;
 
-    let gateway = Gateway::start(options, configured, Arc::clone(&stop), stops).await?;
+    let gateway = Gateway::start(options, configured, Arc::clone(&stop), exits).await?;
     let socket = match socket {
         Some(socket) => socket,
         None => bind()?,
@@ -180,29 +177,49 @@ async fn serve(
     tokio::spawn(reload_on(is_reload_due, Arc::clone(&gateway), certificate));
     // A closed standard output must not stop the gateway.
     let _ = writeln!(io::stdout(), "ready {scheme}://{address}");
+    let exit = await_exit(&gateway, &mut counter_files, &mut exit_requests).await;
+    accepting.abort();
+    gateway.options.lags.set_takes_logins(false);
+    let why = match exit {
+        Exit::Restart(_) if venue.is_some() => "the session moves to another gateway; log on again",
+        Exit::Restart(_) => "the gateway is restarting; log on again",
+        Exit::Requested | Exit::Failed(_) => "the gateway is shutting down",
+    };
+    gateway.log_out_all(why).await;
+    counter_files.close(&gateway.sessions());
+    Err(if gateway.stop.load(Ordering::Relaxed) { Exit::Requested } else { exit })
+}
+
+/// Waits for the reload that may give the venue its first session.
+async fn await_sessions(is_reload_due: &AtomicBool, stop: &AtomicBool) -> Exit {
+    tracing::info!("the venue has no FIX session; add one to [fix], and reload");
+    while !is_reload_due.load(Ordering::Relaxed) && !stop.load(Ordering::Relaxed) {
+        sleep(POLL_INTERVAL).await;
+    }
+    if stop.load(Ordering::Relaxed) { Exit::Requested } else { Exit::Restart("a reload is due") }
+}
+
+/// Publishes the gateway's readiness and counters until it must end.
+async fn await_exit(
+    gateway: &Gateway,
+    counter_files: &mut Files,
+    exit_requests: &mut mpsc::UnboundedReceiver<Exit>,
+) -> Exit {
     let mut takes_logons = false;
-    let stop = loop {
+    loop {
         // Once it has caught up, its sessions can log on again even while it is behind.
         takes_logons = gateway.serves() && (takes_logons || gateway.has_caught_up());
         gateway.options.lags.set_takes_logins(takes_logons);
         gateway.options.access.refresh();
         counter_files.publish(&gateway.sessions());
-        match timeout(POLL_INTERVAL, stopped.recv()).await {
-            _ if stop.load(Ordering::Relaxed) => break Stop::Requested,
-            Ok(Some(stop)) => break stop,
-            _ => {}
+        let requested = timeout(POLL_INTERVAL, exit_requests.recv()).await;
+        if gateway.stop.load(Ordering::Relaxed) {
+            return Exit::Requested;
         }
-    };
-    accepting.abort();
-    gateway.options.lags.set_takes_logins(false);
-    let why = match stop {
-        Stop::Again(_) if venue.is_some() => "the session moves to another gateway; log on again",
-        Stop::Again(_) => "the gateway is restarting; log on again",
-        Stop::Requested | Stop::Failed(_) => "the gateway is shutting down",
-    };
-    gateway.log_out_all(why).await;
-    counter_files.close(&gateway.sessions());
-    Err(if gateway.stop.load(Ordering::Relaxed) { Stop::Requested } else { stop })
+        if let Ok(Some(exit)) = requested {
+            return exit;
+        }
+    }
 }
 
 impl Args {
@@ -229,19 +246,19 @@ impl Args {
     fn options(
         &self,
         config: &Config,
-        stops: &mpsc::UnboundedSender<Stop>,
+        exits: &mpsc::UnboundedSender<Exit>,
     ) -> Result<Options, Failure> {
         let plane = self.plane(config)?;
         let venue = plane.venue();
-        let (table, own) =
-            (venue.map(|venue| &venue.fix), venue.map(|v| v.own(Endpoint::OrderEntry)));
+        let table = venue.map(|venue| &venue.fix);
+        let own = venue.map(|venue| venue.own(Endpoint::OrderEntry));
         let exchange =
             self.connect.or(own.map(SocketAddr::V4)).expect("--sessions requires --connect");
         let comp_id = self.comp_id.as_ref().or(table.map(|table| &table.comp_id));
         let comp_id = comp_id.map_or("RIALTO", String::as_str).to_owned();
         let journal_mib = self.journal_mib.or(table.map(|table| table.journal_mib));
         let message_log_mib = self.message_log_mib.or(table.map(|table| table.message_log_mib));
-        let host = venue.map(|_| Host::new(config.node().id, plane.clone(), stops.clone()));
+        let host = venue.map(|_| Host::new(config.node().id, plane.clone(), exits.clone()));
         CompId::new(&comp_id)
             .map_err(|error| Failure::Other(format!("--comp-id {comp_id}: {error}")))?;
         Ok(Options {
@@ -286,10 +303,10 @@ async fn reload_on(
         }
         match gateway.reload().await {
             Ok(()) => tracing::info!("the sessions are reloaded"),
-            Err(Stop::Failed(failure)) => {
+            Err(Exit::Failed(failure)) => {
                 tracing::error!("{failure}; the sessions stay as they were");
             }
-            Err(Stop::Requested | Stop::Again(_)) => {}
+            Err(Exit::Requested | Exit::Restart(_)) => {}
         }
     }
 }

@@ -1,4 +1,17 @@
 //! A broker's FIX session, which outlives its connections.
+//!
+//! # Lock order
+//!
+//! A thread that holds one of these locks takes only those below it:
+//!
+//! 1. `Session::connection_lock`, for the life of a connection.
+//! 2. The [`Protocol`] of the connection, or [`Session::backfill`]; never both.
+//! 3. The [market state](crate::log_follower::MarketState) of one log follower.
+//! 4. The state of the [`Seat`].
+//! 5. The [`Journal`].
+//! 6. The [`SessionState`].
+//!
+//! The other locks guard single values, and none of the above is taken while they are held.
 
 use std::net::IpAddr;
 use std::ops::Range;
@@ -7,36 +20,39 @@ use std::sync::{Arc, Mutex, MutexGuard, OnceLock};
 use std::time::{Duration, Instant};
 use std::{fmt, io};
 
-use rialto_protocol::types::{Nanos, PortKind};
+use ironfix_core::message::{MsgType, RawMessage};
+use rialto_protocol::types::Nanos;
 use rialto_runtime::agent::real_time;
 use rialto_runtime::sync::lock;
 use tokio::io::{AsyncRead, AsyncWrite};
-use tokio::sync::{Notify, mpsc, watch};
+use tokio::sync::{Notify, watch};
 use tokio::time::timeout;
 
 use crate::Failure;
 use crate::access::Access;
-use crate::connection::{Connection, Driver, Grant, moment};
+use crate::connection::{Connection, ConnectionTask, LogonGrant, moment};
 use crate::counters::COUNTS;
-use crate::execution_reports::Port;
-use crate::fields::flag;
-use crate::journal::Journal;
+
+use crate::fields::{flag, seq_num_of};
+use crate::journal::{Journal, NextOut};
 use crate::log_follower::{Followers, LogFollower};
 use crate::market_data::Subscriptions;
 use crate::message_log::MessageLog;
-use crate::ouch_link::LinkState;
-use crate::protocol::{Identity, Numbered, Protocol, Start, Store};
+use crate::ouch_sender::{OuchState, Wakeups};
+use crate::protocol::{Numbered, Protocol, SessionIdentity, Start, Store, StoredMessage};
 use crate::recovery::LOST;
+use crate::report::{ExecId, Report, Stamp};
 use crate::requests::RequestKey;
-use crate::session_state::{Entry, SessionState};
+use crate::session_state::{QueuedReport, SessionState};
 use crate::settings::{Policy, Settings};
+use crate::tag;
 use crate::takeover::{Point, Seat};
 use crate::throttle::Throttle;
 use crate::wire::Inbound;
 
 /// How long a logon waits for the previous connection, whose end may not have been noticed yet.
 const PREVIOUS_WAIT: Duration = Duration::from_secs(1);
-/// With `cancel_on_disconnect`, how long the port stays logged in for the requests under way.
+/// With `cancel_on_disconnect`, how long the port stays logged in for the requests in flight.
 const DRAIN_MAX: Duration = Duration::from_secs(1);
 
 const STALLED: &str = "the gateway cannot follow the exchange at present; log on again later";
@@ -53,6 +69,7 @@ pub(crate) struct Session {
     policy: Mutex<Option<Policy>>,
     pub(crate) access: Access,
     pub(crate) throttle: Throttle,
+    /// The last in the lock order. The journal shares it.
     state: Arc<Mutex<SessionState>>,
     pub(crate) journal: Journal,
     /// Whether the journal existed at startup.
@@ -60,18 +77,19 @@ pub(crate) struct Session {
     /// `None` in a separate gateway.
     pub(crate) seat: Option<Seat>,
     message_log: Option<Mutex<MessageLog>>,
-    pub(crate) link: LinkState,
-    /// Whether the OUCH session is ready for requests.
-    pub(crate) is_up: Arc<AtomicBool>,
+    pub(crate) ouch: OuchState,
+    /// The last `ExecID` that the gateway generated itself.
+    last_exec_id: AtomicU64,
+    /// Wakes the writer of the connection.
     has_output: Arc<Notify>,
     /// The connection of a broker that is logged on.
     connection: watch::Sender<Option<Connection>>,
-    /// Held for the active connection.
+    /// Held for the active connection. The first in the lock order.
     connection_lock: tokio::sync::Mutex<()>,
     /// When the last connection ended.
     disconnected: Mutex<Option<Instant>>,
     followers: OnceLock<Followers>,
-    /// Held while its orders are read again.
+    /// Held while its orders are read again. It is taken before the market state.
     pub(crate) backfill: Mutex<()>,
     pub(crate) subscriptions: Subscriptions,
     /// Inbound messages rejected during the current connection.
@@ -86,40 +104,57 @@ impl fmt::Debug for Session {
     }
 }
 
+/// What a [`Session`] is made of.
+pub(crate) struct Parts {
+    pub(crate) index: usize,
+    pub(crate) settings: Settings,
+    pub(crate) policy: Policy,
+    /// The state that `journal` was opened with.
+    pub(crate) state: Arc<Mutex<SessionState>>,
+    pub(crate) journal: Journal,
+    pub(crate) seat: Option<Seat>,
+    pub(crate) message_log: Option<MessageLog>,
+    /// The node's limit for one OUCH session.
+    pub(crate) messages_per_second_max: u32,
+}
+
+/// Where the reports of a session begin that has never had one.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct FirstReports {
+    /// The last event that has been read.
+    pub(crate) last_event: u64,
+    /// The first event of the trading day.
+    pub(crate) day_start: u64,
+    pub(crate) is_drop_copy: bool,
+    pub(crate) is_journal_lost: bool,
+}
+
 /// An authenticated Logon.
 pub(crate) struct Logon<'a, 'f> {
     pub(crate) inbound: &'a Inbound<'f>,
-    pub(crate) identity: Identity,
-    pub(crate) grant: Grant,
+    pub(crate) identity: SessionIdentity,
+    pub(crate) grant: LogonGrant,
     /// The bytes that followed it.
     pub(crate) rest: Vec<u8>,
 }
 
 impl Session {
-    /// Returns the session and the queue of its requests for the OUCH link.
-    pub(crate) fn new(
-        index: usize,
-        (settings, policy): (Settings, Policy),
-        state: Arc<Mutex<SessionState>>,
-        (journal, had_journal): (Journal, bool),
-        seat: Option<Seat>,
-        message_log: Option<MessageLog>,
-        messages_per_second_max: u32,
-    ) -> (Self, mpsc::Receiver<RequestKey>) {
-        let (link, queue) = LinkState::new(messages_per_second_max);
+    /// Also returns the wakeups for the task of the session's OUCH session.
+    pub(crate) fn new(parts: Parts) -> (Self, Wakeups) {
+        let (ouch, wakeups) = OuchState::new(parts.messages_per_second_max);
         let session = Self {
-            index,
-            settings,
-            policy: Mutex::new(Some(policy)),
+            index: parts.index,
+            settings: parts.settings,
+            policy: Mutex::new(Some(parts.policy)),
             access: Access::default(),
             throttle: Throttle::default(),
-            state,
-            journal,
-            had_journal,
-            seat,
-            message_log: message_log.map(Mutex::new),
-            link,
-            is_up: Arc::new(AtomicBool::new(false)),
+            state: parts.state,
+            had_journal: parts.journal.existed(),
+            journal: parts.journal,
+            seat: parts.seat,
+            message_log: parts.message_log.map(Mutex::new),
+            ouch,
+            last_exec_id: AtomicU64::new(0),
             has_output: Arc::default(),
             connection: watch::Sender::new(None),
             connection_lock: tokio::sync::Mutex::new(()),
@@ -130,64 +165,63 @@ impl Session {
             rejected_count: AtomicU64::new(0),
             is_logout_due: AtomicBool::new(false),
         };
-        (session, queue)
+        (session, wakeups)
     }
 
     pub(crate) fn set_followers(&self, followers: Followers) {
-        let _set_once = self.followers.set(followers);
+        assert!(self.followers.set(followers).is_ok(), "a session keeps its followers");
     }
 
+    /// The follower that builds this session's reports.
     pub(crate) fn log_follower(&self) -> &Arc<LogFollower> {
-        let Followers { orders, copies } = self.followers.get().expect("set before any logon");
-        copies.as_ref().filter(|_| self.access.is_drop_copy()).unwrap_or(orders)
+        let followers = self.followers.get().expect("set before any logon");
+        match &followers.drop_copy {
+            Some(drop_copy) if self.access.is_drop_copy() => drop_copy,
+            _ => &followers.order_entry,
+        }
     }
 
-    pub(crate) fn session_state(&self) -> MutexGuard<'_, SessionState> {
+    pub(crate) fn lock_state(&self) -> MutexGuard<'_, SessionState> {
         lock(&self.state)
     }
 
     /// The last event reported to the broker; `None` for a new session.
     pub(crate) fn last_reported(&self) -> Option<u64> {
         (self.had_journal || self.seat.is_some())
-            .then(|| self.session_state().progress().reported_event)
+            .then(|| self.lock_state().progress().reported_event)
             .filter(|event| *event > 0)
     }
 
-    /// Sets where the reports begin if none was ever reported. New order entry begins after the
-    /// event `last`, since the port's earlier orders did not come over FIX. A drop copy, and a
-    /// session whose journal is lost or was set aside, begin after `day`, the first event of the
+    /// New order entry begins after the last event, since the port's earlier orders did not come
+    /// over FIX. A drop copy, and a session whose journal is lost or was set aside, begin with the
     /// trading day.
-    pub(crate) fn begin_at(
-        &self,
-        (last, day): (u64, u64),
-        port: Option<&Port>,
-        is_lost: bool,
-    ) -> Result<(), Failure> {
-        let is_drop_copy = port.is_some_and(|port| port.kind == Some(PortKind::DropCopy));
-        let mut state = self.session_state();
-        state.skip_to(if is_drop_copy || is_lost || self.had_journal { day } else { last });
-        state.requests.mass_cancels.pass(u64::MAX);
-        let has_reports = state.backlog().1 > 0;
+    pub(crate) fn begin_reports(&self, first: FirstReports) -> Result<(), Failure> {
+        let FirstReports { last_event, day_start, is_drop_copy, is_journal_lost } = first;
+        let reports_whole_day = is_drop_copy || is_journal_lost || self.had_journal;
+        let mut state = self.lock_state();
+        state.skip_to(if reports_whole_day { day_start } else { last_event });
+        state.requests.mass_cancels.forget_unclaimed();
+        let has_reports = state.backlog().reports > 0;
         drop(state);
-        if is_lost {
+        if is_journal_lost {
             tracing::warn!(
                 "{}: there is no journal, but orders of today seem to have come over FIX; the day \
                  is reported with PossResend, and the broker cannot continue its sequence numbers",
                 self.settings.comp_id
             );
-            self.journal.begin_after_loss(last, LOST)?;
+            self.journal.begin_after_loss(last_event, LOST)?;
         } else if has_reports && !self.had_journal {
             // The log does not show whether another gateway has served a drop copy.
-            self.journal.begin_after_loss(last, "")?;
+            self.journal.begin_after_loss(last_event, "")?;
         }
-        self.checkpoint();
+        self.save_numbers();
         Ok(())
     }
 
     /// Reads today's refusals and mass cancels from the journal.
     pub(crate) fn recall_answers(&self) -> io::Result<()> {
         self.journal.recall(|message| {
-            let requests = &mut self.session_state().requests;
+            let requests = &mut self.lock_state().requests;
             requests.refusals.note_message(message);
             requests.mass_cancels.note_message(message);
         })
@@ -195,14 +229,18 @@ impl Session {
 
     /// Starts the trading day that begins with this event.
     pub(crate) fn begin_day(&self, event: u64) {
-        match &self.seat {
-            _ if self.is_removed() || self.is_deposed() => return,
-            Some(seat) => self.begin_marked_day(seat, event),
-            None => self.session_state().begin_day(event),
+        if self.is_removed() || self.is_deposed() {
+            return;
         }
-        if !self.stands_by()
-            && self.journal.begin_day(event).inspect_err(self.log_journal_error()).unwrap_or(false)
-        {
+        match &self.seat {
+            Some(seat) => self.begin_marked_day(seat, event),
+            None => self.lock_state().begin_day(event),
+        }
+        if self.stands_by() {
+            return;
+        }
+        let needs_new_logon = self.journal.begin_day(event).inspect_err(self.log_journal_error());
+        if needs_new_logon.unwrap_or(false) {
             self.is_logout_due.store(true, Ordering::Relaxed);
             self.has_output.notify_one();
         }
@@ -213,18 +251,24 @@ impl Session {
         let _logged = self.journal.on_inbound(Instant::now()).inspect_err(self.log_journal_error());
     }
 
-    /// The session's gauges: logged on, OUCH session up, pending requests, queued reports.
-    pub(crate) fn gauges(&self) -> [u64; 4] {
-        let (requests, reports) = self.session_state().backlog();
-        let reports = if self.stands_by() { 0 } else { reports };
-        let is_up = self.is_up.load(Ordering::Relaxed);
-        [self.is_logged_on().into(), is_up.into(), requests as u64, reports as u64]
+    /// The stamp of a report without an event. Its `ExecID` is the time, forced to rise strictly.
+    pub(crate) fn stamp_at(&self, time: Nanos) -> Stamp {
+        let after = |last: u64| time.0.max(last + 1);
+        let order = Ordering::Relaxed;
+        let last = self.last_exec_id.fetch_update(order, order, |last| Some(after(last)));
+        Stamp { exec_id: ExecId::Gateway(after(last.expect("the update never declines"))), time }
+    }
+
+    /// Queues the answer to a request that is closed.
+    pub(crate) fn answer(&self, key: RequestKey, report: Report) {
+        self.lock_state().requests.note_answer(&report);
+        self.enqueue(QueuedReport { report, answers: Some(key) });
     }
 
     /// Queues a report for the broker.
-    pub(crate) fn enqueue(&self, entry: Entry) {
+    pub(crate) fn enqueue(&self, report: QueuedReport) {
         if !self.is_removed() && !self.is_deposed() {
-            self.session_state().enqueue(entry);
+            self.lock_state().enqueue(report);
             self.has_output.notify_one();
         }
     }
@@ -294,7 +338,7 @@ impl Session {
     }
 
     /// Why a broker with this logon may not be logged on now, if there is a reason.
-    pub(crate) fn objection(&self, grant: Grant) -> Option<&'static str> {
+    pub(crate) fn objection(&self, grant: LogonGrant) -> Option<&'static str> {
         if self.is_removed() {
             Some(REMOVED)
         } else if self.seat.as_ref().is_some_and(|seat| !seat.leads()) {
@@ -318,70 +362,102 @@ impl Session {
     /// succeeds; an error says why it did not.
     pub(crate) async fn serve(
         &self,
-        Logon { inbound, identity, grant, rest }: Logon<'_, '_>,
-        (reader, writer): (impl AsyncRead + Unpin, impl AsyncWrite + Unpin),
+        logon: Logon<'_, '_>,
+        reader: impl AsyncRead + Unpin,
+        writer: impl AsyncWrite + Unpin,
         on_accepted: impl FnOnce(),
     ) -> Result<(), String> {
-        let comp_id = &self.settings.comp_id;
+        let Logon { inbound, identity, grant, rest } = logon;
         let was_stopped = self.is_stopped().await;
         let active = timeout(PREVIOUS_WAIT, self.connection_lock.lock()).await;
         let _active = active.map_err(|_| "the session is already logged on")?;
         self.throttle.admit_logon().await;
-        let mut refusal = self.objection(grant);
-        let number = inbound.message.get_field_as(34).unwrap_or(0);
-        if let Some(seat) = &self.seat {
-            // No Logout, because the broker may have a gap: see `protocol::position`.
-            refusal.map_or(Ok(()), Err)?;
-            self.claim(seat).await?;
-            let is_reset = number == 1 || flag(&inbound.message, 141);
-            refusal = (!is_reset && seat.owes_reset_for_generation()).then_some(NEW_GENERATION);
-        }
+        let refusal = self.prepare_logon(&inbound.message, grant).await?;
         if was_stopped && !self.is_stopped().await {
             // Orders may have followed the Logon while it waited.
             return Err(
                 "the firm's stop was lifted during the logon, which must be repeated".into()
             );
         }
-        let (next_out, is_reset_owed) = self.journal.next_out().map_err(|_| REMOVED)?;
-        let next_in = {
-            let mut state = self.session_state();
-            state.rewind();
-            state.last_processed() + 1
-        };
-        COUNTS.receive("A");
-        self.log_messages(|log| log.inbound(&inbound.message, now()));
-        let start = Start { next_out, next_in, is_reset_owed, refusal };
-        let protocol = Protocol::accept(identity, &inbound.message, start, self, moment());
+        let protocol = self.answer_logon(&inbound.message, identity, refusal)?;
         let is_accepted = protocol.is_active();
-        if is_accepted {
-            self.seat.as_ref().inspect(|seat| seat.on_logon(number));
-            self.session_state().mark_processed(protocol.last_in());
-            self.checkpoint();
-        }
         let connection = Connection::new(protocol, Arc::clone(&self.has_output));
         if is_accepted {
-            COUNTS.logons.add(1);
-            tracing::info!("{comp_id}: logged on");
-            self.is_logout_due.store(false, Ordering::Relaxed);
-            self.connection.send_replace(Some(connection.clone()));
-            self.access.changed.notify_one();
+            self.on_logged_on(&connection);
             on_accepted();
         }
-        let reason = Driver::new(self, &connection, grant).run(reader, writer, rest).await;
+        // A refused logon runs too, until its Logout is written.
+        let reason = ConnectionTask::new(self, &connection, grant).run(reader, writer, rest).await;
         self.log_messages(MessageLog::flush);
         if !is_accepted {
             return Err(reason);
         }
+        self.on_disconnected(&reason);
+        Ok(())
+    }
+
+    /// In a venue, claims the session for this gateway. Returns the text of a Logout if the Logon
+    /// is to be refused by one; after an error the connection is closed without a message.
+    async fn prepare_logon(
+        &self,
+        logon: &RawMessage<'_>,
+        grant: LogonGrant,
+    ) -> Result<Option<&'static str>, String> {
+        let objection = self.objection(grant);
+        let Some(seat) = &self.seat else { return Ok(objection) };
+        if let Some(why) = objection {
+            // No Logout, because the broker may have a gap: see `protocol::position`.
+            return Err(why.to_owned());
+        }
+        self.claim(seat).await?;
+        let is_reset = seq_num_of(logon) == 1 || flag(logon, tag::RESET_SEQ_NUM_FLAG);
+        Ok((!is_reset && seat.owes_reset_for_generation()).then_some(NEW_GENERATION))
+    }
+
+    /// Returns the protocol of the new connection, whose output has the Logon or a Logout.
+    fn answer_logon(
+        &self,
+        logon: &RawMessage<'_>,
+        identity: SessionIdentity,
+        refusal: Option<&str>,
+    ) -> Result<Protocol, &'static str> {
+        let NextOut { seq_num: next_out, is_reset_owed } =
+            self.journal.next_out().map_err(|_| REMOVED)?;
+        let mut state = self.lock_state();
+        state.rewind();
+        let next_in = state.last_processed() + 1;
+        drop(state);
+        COUNTS.receive(MsgType::Logon.as_str());
+        self.log_messages(|log| log.inbound(logon, now()));
+        let start = Start { next_out, next_in, is_reset_owed, refusal };
+        let protocol = Protocol::accept(identity, logon, start, self, moment());
+        if protocol.is_active() {
+            if let Some(seat) = &self.seat {
+                seat.on_logon(seq_num_of(logon));
+            }
+            self.lock_state().mark_processed(protocol.last_in());
+            self.save_numbers();
+        }
+        Ok(protocol)
+    }
+
+    fn on_logged_on(&self, connection: &Connection) {
+        COUNTS.logons.add(1);
+        tracing::info!("{}: logged on", self.settings.comp_id);
+        self.is_logout_due.store(false, Ordering::Relaxed);
+        self.connection.send_replace(Some(connection.clone()));
+        self.access.changed.notify_one();
+    }
+
+    fn on_disconnected(&self, reason: &str) {
         self.subscriptions.end_all();
-        self.checkpoint();
+        self.save_numbers();
         *lock(&self.disconnected) = Some(Instant::now());
         self.connection.send_replace(None);
         self.access.changed.notify_one();
-        tracing::info!(
-            "{comp_id}: session ended: {reason}; {} messages were rejected",
-            self.rejected_count.swap(0, Ordering::Relaxed)
-        );
-        Ok(())
+        let comp_id = &self.settings.comp_id;
+        let rejected = self.rejected_count.swap(0, Ordering::Relaxed);
+        tracing::info!("{comp_id}: session ended: {reason}; {rejected} messages were rejected");
     }
 
     /// Logs the broker out, and waits until its connection has ended. Returns whether it was logged
@@ -402,12 +478,12 @@ impl Session {
         self.journal.close();
     }
 
-    fn checkpoint(&self) {
-        let _logged = self.journal.checkpoint().inspect_err(self.log_journal_error());
+    fn save_numbers(&self) {
+        let _logged = self.journal.save_numbers().inspect_err(self.log_journal_error());
     }
 
     /// In a venue, a journal that fails ends the gateway.
-    fn check<T>(&self, result: io::Result<T>) -> io::Result<T> {
+    fn exit_on_error<T>(&self, result: io::Result<T>) -> io::Result<T> {
         if let (Err(error), Some(seat)) = (&result, &self.seat) {
             seat.fail(error);
         }
@@ -427,42 +503,47 @@ impl Store for Session {
     fn append(&self, bytes: &[u8], messages: &[Numbered]) -> io::Result<()> {
         let event = messages.iter().map(|message| message.event).max().unwrap_or(0);
         let covered = self.log_follower().cover(event).inspect_err(self.log_journal_error());
-        self.check(covered.and_then(|()| self.journal.append(bytes, messages)))?;
-        if let Some((seat, last)) = self.seat.as_ref().zip(messages.last()) {
+        self.exit_on_error(covered.and_then(|()| self.journal.append(bytes, messages)))?;
+        if let Some(seat) = &self.seat
+            && let Some(last) = messages.last()
+        {
             seat.on_journaled(Point::new(last.number + 1, self.journal.progress()), messages);
         }
         Ok(())
     }
 
-    fn read(&self, numbers: Range<u64>, bytes_max: usize) -> io::Result<Vec<(u64, Vec<u8>)>> {
-        self.check(self.journal.read(numbers, bytes_max))
+    fn read(&self, numbers: Range<u64>, bytes_max: usize) -> io::Result<Vec<StoredMessage>> {
+        self.exit_on_error(self.journal.read(numbers, bytes_max))
     }
 
     fn reset(&self) -> io::Result<()> {
         let marked = self.seat.as_ref().map_or(Ok(()), |seat| self.reset_mark(seat));
-        self.check(marked.and_then(|()| self.journal.reset()))
+        self.exit_on_error(marked.and_then(|()| self.journal.reset()))
     }
 
     fn is_marked(&self) -> bool {
         self.seat.is_some()
     }
 
-    fn awaits_place(&self) -> bool {
-        self.seat.as_ref().is_some_and(Seat::awaits_place)
+    fn awaits_position(&self) -> bool {
+        self.seat.as_ref().is_some_and(Seat::awaits_position)
     }
 
-    fn place(&self, expected: u64) -> io::Result<u64> {
-        self.check(self.place_at(self.seat.as_ref().ok_or(io::ErrorKind::Unsupported)?, expected))
+    fn set_position(&self, expected: u64) -> io::Result<u64> {
+        let seat = self.seat.as_ref().ok_or(io::ErrorKind::Unsupported)?;
+        self.exit_on_error(self.set_broker_position(seat, expected))
     }
 
     fn begin_probe(&self) -> bool {
-        let end = |(next, _)| Point::new(next, self.journal.progress());
-        let seat = self.seat.as_ref().zip(self.journal.next_out().ok().map(end));
-        seat.is_some_and(|(seat, end)| seat.begin_probe(end))
+        let Some(seat) = &self.seat else { return false };
+        let Ok(next_out) = self.journal.next_out() else { return false };
+        seat.begin_probe(Point::new(next_out.seq_num, self.journal.progress()))
     }
 
     fn acknowledge(&self) {
-        self.seat.as_ref().inspect(|seat| seat.acknowledge());
+        if let Some(seat) = &self.seat {
+            seat.acknowledge();
+        }
     }
 }
 

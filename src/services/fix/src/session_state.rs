@@ -10,33 +10,33 @@ use std::time::Instant;
 use serde::{Deserialize, Serialize};
 
 use crate::counters::COUNTS;
-use crate::mass_cancels::MassCancels;
-use crate::outbox::{self, Outbox};
+use crate::mass_cancels::{MassCancels, Scope};
+use crate::outbox::{Outbox, SavedOutbox};
 use crate::refusals::Refusals;
-use crate::report::{ExecType, Report};
-pub(crate) use crate::requests::RequestKey;
-use crate::requests::{PendingRequest, Request, Requests};
+use crate::report::{ExecType, MassCancelReport, Report};
+use crate::requests::{PendingRequest, Request, RequestIds, RequestKey, Requests};
 
-/// With more unacknowledged reports, a checkpoint holds only once the broker has the others.
+/// Limit on the unacknowledged reports that are kept. If older ones are dropped, a checkpoint is
+/// usable only once the broker has acknowledged those.
 const UNACKNOWLEDGED_MAX: usize = 1 << 17;
 
 /// A report that is not journaled yet.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub(crate) struct Entry {
+pub(crate) struct QueuedReport {
     pub(crate) report: Report,
     /// The request that it answers.
     pub(crate) answers: Option<RequestKey>,
 }
 
-impl Entry {
-    /// The entry as a later process would build it from the event log, if it would. The broker
+impl QueuedReport {
+    /// The report as a later process would build it from the event log, if it would. The broker
     /// resends its request, and gets the answer then.
-    pub(crate) fn inherit(mut self) -> Option<Self> {
+    pub(crate) fn without_request(mut self) -> Option<Self> {
         if self.answers.take().is_some() {
             let Report::Execution(report) = &mut self.report else { return None };
             match report.exec_type {
                 ExecType::PendingCancel | ExecType::Duplicate => return None,
-                ExecType::Canceled => (report.request, report.original) = Default::default(),
+                ExecType::Canceled => report.ids = RequestIds::default(),
                 _ => {}
             }
         }
@@ -46,22 +46,39 @@ impl Entry {
 
 /// A session in a checkpoint: what reading the log up to there would give.
 #[derive(Debug, Serialize, Deserialize)]
-pub(crate) struct Saved {
+pub(crate) struct SavedSessionState {
     /// `reports` are all those after this event.
-    dropped: u64,
-    reports: outbox::Saved,
+    dropped_through: u64,
+    reports: SavedOutbox,
     refusals: Refusals,
     mass_cancels: MassCancels,
 }
 
+/// The next report for the connection.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct NextReport<'a> {
+    pub(crate) report: &'a Report,
+    /// Whether another gateway may have answered its request.
+    pub(crate) may_be_answered_elsewhere: bool,
+}
+
+/// The numbers of pending requests and of queued reports.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Backlog {
+    pub(crate) requests: usize,
+    pub(crate) reports: usize,
+}
+
+/// A report is queued by [`SessionState::enqueue`], handed to the connection by
+/// [`SessionState::next_report`], and leaves with its request at [`SessionState::mark_journaled`].
 #[derive(Debug, Default)]
 pub(crate) struct SessionState {
     pub(crate) requests: Requests,
     pub(crate) outbox: Outbox,
     /// In a venue, the journaled reports that a takeover would send again. Checkpoints need them.
-    unacknowledged: Option<VecDeque<Entry>>,
+    unacknowledged: Option<VecDeque<QueuedReport>>,
     /// The number of outbox entries already passed to the current connection.
-    in_flight: usize,
+    handed_out: usize,
     /// When the current connection began.
     connected: Option<Instant>,
     /// The last event with a journaled report.
@@ -69,7 +86,7 @@ pub(crate) struct SessionState {
     /// The `MsgSeqNum` of the last inbound message processed.
     last_processed: u64,
     /// The reports up to this event may be gone.
-    dropped: u64,
+    dropped_through: u64,
 }
 
 /// A session's recovery point, journaled with each outbound message.
@@ -88,15 +105,16 @@ impl SessionState {
     }
 
     /// Resumes from the journal's recovery point.
-    pub(crate) fn resume(&mut self, Progress { answered_seq_num, reported_event }: Progress) {
-        (self.last_processed, self.reported_event) = (answered_seq_num, reported_event);
-        self.dropped = reported_event;
+    pub(crate) fn resume(&mut self, progress: Progress) {
+        self.last_processed = progress.answered_seq_num;
+        self.reported_event = progress.reported_event;
+        self.dropped_through = progress.reported_event;
     }
 
-    pub(crate) fn save(&mut self) -> Saved {
+    pub(crate) fn save(&mut self) -> SavedSessionState {
         let Requests { refusals, mass_cancels, .. } = &self.requests;
-        Saved {
-            dropped: self.dropped,
+        SavedSessionState {
+            dropped_through: self.dropped_through,
             reports: self.outbox.save(self.unacknowledged.as_ref().unwrap_or(&VecDeque::new())),
             refusals: refusals.clone(),
             mass_cancels: mass_cancels.clone(),
@@ -104,15 +122,17 @@ impl SessionState {
     }
 
     /// Whether a checkpoint has all earlier reports that the broker may lack.
-    pub(crate) fn can_restore(&mut self, saved: &Saved, is_unmarked: bool) -> bool {
-        (is_unmarked || saved.dropped <= self.reported_event) && self.outbox.reopen(&saved.reports)
+    pub(crate) fn can_restore(&mut self, saved: &SavedSessionState, is_unmarked: bool) -> bool {
+        (is_unmarked || saved.dropped_through <= self.reported_event)
+            && self.outbox.reopen(&saved.reports)
     }
 
     /// Continues from a checkpoint in the trading day that began with the event `day`.
-    pub(crate) fn restore(&mut self, saved: Saved, day: u64) {
-        (self.requests.refusals, self.requests.mass_cancels) = (saved.refusals, saved.mass_cancels);
+    pub(crate) fn restore(&mut self, saved: SavedSessionState, day: u64) {
+        self.requests.refusals = saved.refusals;
+        self.requests.mass_cancels = saved.mass_cancels;
         self.requests.refusals.doubt_after(self.reported_event);
-        self.dropped = self.dropped.max(saved.dropped);
+        self.dropped_through = self.dropped_through.max(saved.dropped_through);
         self.outbox.restore(saved.reports);
         self.drop_through(self.reported_event);
         if self.outbox.get(0).is_none_or(|first| first.report.event() > Some(day)) {
@@ -131,8 +151,9 @@ impl SessionState {
     /// the requests `answered`, which are sorted, among them.
     fn answered_seq_num(&self, answered: &[RequestKey]) -> u64 {
         let open = self.requests.seq_nums().filter(|(key, _)| answered.binary_search(key).is_err());
-        let open = open.map(|(_, seq_num)| seq_num).find(|seq_num| *seq_num > 0);
-        open.map_or(self.last_processed, |open| self.last_processed.min(open - 1))
+        // Requests from before a sequence reset have the number 0, and do not count.
+        let oldest = open.map(|(_, seq_num)| seq_num).find(|seq_num| *seq_num > 0);
+        oldest.map_or(self.last_processed, |oldest| self.last_processed.min(oldest - 1))
     }
 
     /// Marks all inbound messages up to this `MsgSeqNum` as processed.
@@ -168,18 +189,20 @@ impl SessionState {
                 self.outbox.push(entry);
             }
         }
-        (self.reported_event, self.dropped) = (event, event);
+        self.reported_event = event;
+        self.dropped_through = event;
     }
 
     /// Keeps only the reports after this event, for a session that another gateway may serve.
     pub(crate) fn stand_by(&mut self, event: u64) {
         self.unacknowledged.get_or_insert_default();
         self.drop_through(event);
-        (self.reported_event, self.dropped) = (event, event);
+        self.reported_event = event;
+        self.dropped_through = event;
     }
 
     /// Discards the reports up to this event. The session must stand by, so that each report has an
-    /// event and none is in flight.
+    /// event and none is handed out.
     pub(crate) fn drop_through(&mut self, event: u64) {
         while self.outbox.get(0).is_some_and(|first| first.report.event() <= Some(event)) {
             self.drop_first();
@@ -190,23 +213,23 @@ impl SessionState {
 
     /// The report of this event is not built.
     pub(crate) const fn leave_out(&mut self, event: u64) {
-        self.dropped = event;
+        self.dropped_through = event;
     }
 
     fn drop_first(&mut self) {
         let event = self.outbox.remove(0).and_then(|entry| entry.report.event());
-        self.dropped = self.dropped.max(event.unwrap_or(0));
+        self.dropped_through = self.dropped_through.max(event.unwrap_or(0));
     }
 
     /// Whether a report after this event may have been discarded.
     pub(crate) const fn has_dropped_after(&self, event: u64) -> bool {
-        self.dropped > event
+        self.dropped_through > event
     }
 
     /// Continues a session that has stood by.
     pub(crate) fn resume_at(&mut self, progress: Progress) {
-        let told = Some(progress.reported_event);
-        while self.outbox.get(0).is_some_and(|first| first.report.event() <= told) {
+        let reported = Some(progress.reported_event);
+        while self.outbox.get(0).is_some_and(|first| first.report.event() <= reported) {
             self.retire_first();
         }
         self.drop_through(progress.reported_event);
@@ -222,46 +245,56 @@ impl SessionState {
     }
 
     /// Queues a report, unless the journal already has a report of its event.
-    pub(crate) fn enqueue(&mut self, entry: Entry) {
+    pub(crate) fn enqueue(&mut self, entry: QueuedReport) {
         let Some(event) = entry.report.event().filter(|event| *event <= self.reported_event) else {
             return self.outbox.push(entry);
         };
-        self.dropped = self.dropped.max(event);
+        self.dropped_through = self.dropped_through.max(event);
         if let Some(key) = entry.answers {
             self.requests.remove(key);
         }
     }
 
-    /// The next report to pass to the connection, and whether another gateway may have answered its
-    /// request.
-    pub(crate) fn next_report(&mut self) -> Option<(&Report, bool)> {
-        let entry = self.outbox.get(self.in_flight)?;
-        self.in_flight += 1;
-        let pending = entry.answers.and_then(|key| self.requests.get(key));
-        Some((&entry.report, pending.is_some_and(|pending| pending.is_doubted)))
+    /// Records a mass cancel of the log that answers no request of this process.
+    pub(crate) fn note_unrequested_mass_cancel(&mut self, scope: Scope, report: MassCancelReport) {
+        if report.event > self.reported_event {
+            self.requests.mass_cancels.add_unclaimed(scope, report);
+        } else {
+            self.requests.mass_cancels.skip(scope, &report);
+        }
+    }
+
+    /// Hands the next report to the connection. It stays queued until it is journaled.
+    pub(crate) fn next_report(&mut self) -> Option<NextReport<'_>> {
+        let queued = self.outbox.get(self.handed_out)?;
+        self.handed_out += 1;
+        let pending = queued.answers.and_then(|key| self.requests.get(key));
+        let may_be_answered_elsewhere = pending.is_some_and(|it| it.may_be_answered_elsewhere);
+        Some(NextReport { report: &queued.report, may_be_answered_elsewhere })
     }
 
     /// Starts a new connection, which gets all reports that are not journaled.
     pub(crate) fn rewind(&mut self) {
-        (self.in_flight, self.connected) = (0, Some(Instant::now()));
+        self.handed_out = 0;
+        self.connected = Some(Instant::now());
     }
 
-    /// The recovery points without and with the reports that were passed to the connection.
+    /// The recovery point once the reports that were handed out are journaled.
     /// [`SessionState::mark_journaled`] confirms their write.
-    pub(crate) fn progress_around_sent(&self) -> (Progress, Progress) {
-        let sent = || self.outbox.loaded().take(self.in_flight);
+    pub(crate) fn progress_after_write(&self) -> Progress {
+        let sent = || self.outbox.loaded().take(self.handed_out);
         let mut answered: Vec<_> = sent().filter_map(|entry| entry.answers).collect();
         answered.sort_unstable();
         let events = sent().filter_map(|entry| entry.report.event());
         let reported_event = events.fold(self.reported_event, u64::max);
         let answered_seq_num = self.answered_seq_num(&answered);
-        (self.progress(), Progress { answered_seq_num, reported_event })
+        Progress { answered_seq_num, reported_event }
     }
 
     /// Removes the reports that were passed to the connection, which are now journaled.
     pub(crate) fn mark_journaled(&mut self, reported_event: u64) {
         self.reported_event = self.reported_event.max(reported_event);
-        for _ in 0..std::mem::take(&mut self.in_flight) {
+        for _ in 0..std::mem::take(&mut self.handed_out) {
             self.count_first();
             self.retire_first();
         }
@@ -271,42 +304,44 @@ impl SessionState {
     pub(crate) fn acknowledge(&mut self, event: u64) {
         let Some(kept) = &mut self.unacknowledged else { return };
         while let Some(first) = kept.pop_front_if(|first| first.report.event() <= Some(event)) {
-            self.dropped = self.dropped.max(first.report.event().unwrap_or(0));
+            self.dropped_through = self.dropped_through.max(first.report.event().unwrap_or(0));
         }
     }
 
     /// Updates the counters for the first report of the outbox. An order's latency is not recorded
     /// if its broker reconnected meanwhile.
     fn count_first(&self) {
-        let Some(Entry { report, answers }) = self.outbox.loaded().next() else { return };
+        let Some(QueuedReport { report, answers }) = self.outbox.loaded().next() else { return };
         if let Some(reason) = report.reject_reason() {
             COUNTS.reject(reason);
         }
         let pending = answers.and_then(|key| self.requests.get(key));
-        if let Some(pending @ PendingRequest { request: Request::Enter(..), .. }) = pending
+        if let Some(pending @ PendingRequest { request: Request::NewOrder { .. }, .. }) = pending
             && self.connected.is_some_and(|connected| connected < pending.received)
         {
             COUNTS.record_latency(pending.received.elapsed(), pending.exchange_latency);
         }
     }
 
-    /// The numbers of pending requests and of queued reports.
-    pub(crate) fn backlog(&self) -> (usize, usize) {
-        (self.requests.len(), self.outbox.len())
+    pub(crate) fn backlog(&self) -> Backlog {
+        Backlog { requests: self.requests.len(), reports: self.outbox.len() }
     }
 
-    /// The first report is sent.
+    /// Removes the first report, which is journaled, and the request that it answers.
     fn retire_first(&mut self) {
-        let Some(entry) = self.outbox.remove(0) else { return };
-        if let Some(key) = entry.answers {
+        let Some(queued) = self.outbox.remove(0) else { return };
+        if let Some(key) = queued.answers {
             self.requests.remove(key);
         }
-        let mut gone = entry.inherit();
+        let Some(mut dropped) = queued.without_request() else { return };
         if let Some(kept) = &mut self.unacknowledged {
-            kept.extend(gone);
-            gone = if kept.len() > UNACKNOWLEDGED_MAX { kept.pop_front() } else { None };
+            kept.push_back(dropped);
+            if kept.len() <= UNACKNOWLEDGED_MAX {
+                return;
+            }
+            dropped = kept.pop_front().expect("the list is over its limit");
         }
-        self.dropped = self.dropped.max(gone.and_then(|it| it.report.event()).unwrap_or(0));
+        self.dropped_through = self.dropped_through.max(dropped.report.event().unwrap_or(0));
     }
 }
 
@@ -315,7 +350,7 @@ mod tests {
     use rialto_protocol::types::{ClientOrderId, Nanos};
 
     use super::*;
-    use crate::report::{EventId, ExecId, OrderReject};
+    use crate::report::{EventId, ExecId, OrderReject, Stamp};
 
     fn id(text: &str) -> ClientOrderId {
         ClientOrderId::new(text).unwrap()
@@ -323,9 +358,11 @@ mod tests {
 
     fn report(event: u64) -> Report {
         Report::OrderReject(Box::new(OrderReject {
-            id: ExecId::Event(EventId { event, generation: 0 }),
-            time: Nanos::ZERO,
-            order: id("a"),
+            stamp: Stamp {
+                exec_id: ExecId::Event(EventId { event, generation: 0 }),
+                time: Nanos::ZERO,
+            },
+            cl_ord_id: id("a"),
             echo: Vec::new(),
             reason: 0,
             text: "".into(),
@@ -334,8 +371,7 @@ mod tests {
     }
 
     fn journal(state: &mut SessionState) -> Progress {
-        let (before, after) = state.progress_around_sent();
-        assert_eq!(before, state.progress());
+        let after = state.progress_after_write();
         state.mark_journaled(after.reported_event);
         assert_eq!(after, state.progress());
         after
@@ -343,7 +379,11 @@ mod tests {
 
     /// A cancel, the simplest request to build.
     fn cancel(seq_num: u64) -> PendingRequest {
-        PendingRequest::new(seq_num, Request::Cancel, (id("a"), id("x")))
+        PendingRequest::new(
+            seq_num,
+            Request::Cancel,
+            RequestIds { cl_ord_id: id("a"), orig_cl_ord_id: id("x") },
+        )
     }
 
     #[test]
@@ -352,9 +392,10 @@ mod tests {
         let first = state.add_request(cancel(5));
         let second = state.add_request(cancel(6));
         state.mark_processed(7);
+        state.requests.close_all();
         assert_eq!(state.progress(), Progress { answered_seq_num: 4, reported_event: 0 });
-        state.enqueue(Entry { report: report(40), answers: Some(second) });
-        state.enqueue(Entry { report: report(41), answers: Some(first) });
+        state.enqueue(QueuedReport { report: report(40), answers: Some(second) });
+        state.enqueue(QueuedReport { report: report(41), answers: Some(first) });
         assert!(state.next_report().is_some());
         assert_eq!(journal(&mut state), Progress { answered_seq_num: 4, reported_event: 40 });
         assert!(state.next_report().is_some());
@@ -363,7 +404,7 @@ mod tests {
         assert!(state.next_report().is_some() && state.next_report().is_none());
         assert_eq!(journal(&mut state), Progress { answered_seq_num: 7, reported_event: 41 });
         // An event is reported only once.
-        state.enqueue(Entry { report: report(41), answers: None });
+        state.enqueue(QueuedReport { report: report(41), answers: None });
         assert!(state.next_report().is_none());
     }
 }

@@ -9,10 +9,10 @@ use std::collections::BTreeMap;
 
 use rialto_broker::ledger::{Ledger, Order};
 use rialto_net::RateLimit;
-use rialto_protocol::types::{Nanos, OrderRef, PortId, Symbol};
+use rialto_protocol::types::{Nanos, OrderRef, PortId};
 
 use crate::mass_cancels::Scope;
-use crate::requests::{RequestKey, Target};
+use crate::requests::{OuchOrder, RequestKey};
 
 /// The sweeps of one session, by the keys of their mass cancels.
 #[derive(Debug, Default)]
@@ -31,13 +31,6 @@ struct Sweep {
     canceled: u32,
 }
 
-impl Sweep {
-    fn matches(&self, order: &Order) -> bool {
-        let (symbol, side) = self.scope;
-        (symbol == Symbol::BLANK || symbol == order.symbol) && (side == 0 || side == order.side)
-    }
-}
-
 impl Sweeps {
     /// Begins the sweep of a mass cancel, unless it has one. The node reads `messages_per_second`
     /// of a session, and half of that is left to the broker's own cancels.
@@ -54,17 +47,17 @@ impl Sweeps {
         ledger: &Ledger,
         port: PortId,
         now: Nanos,
-    ) -> Vec<Target> {
+    ) -> Vec<OuchOrder> {
         let mut targets = Vec::new();
         let Some((sweep, limit)) = self.all.get_mut(&key).zip(self.limit.as_mut()) else {
             return targets;
         };
         for order in ledger.open_orders_of_port(port, sweep.passed) {
-            if sweep.matches(order) {
+            if sweep.scope.covers(order) {
                 if !limit.take(now) {
                     break;
                 }
-                targets.push(Target { channel: order.channel, number: order.number.0 });
+                targets.push(OuchOrder::of(order));
             }
             sweep.passed = order.reference;
         }
@@ -80,7 +73,7 @@ impl Sweeps {
 
     /// A single cancel has closed this order, and answers no request of the broker.
     pub(crate) fn count(&mut self, order: &Order) {
-        if let Some(sweep) = self.all.values_mut().find(|sweep| sweep.matches(order)) {
+        if let Some(sweep) = self.all.values_mut().find(|sweep| sweep.scope.covers(order)) {
             sweep.canceled += 1;
         }
     }

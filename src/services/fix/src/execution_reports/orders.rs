@@ -1,82 +1,94 @@
-//! Today's orders as brokers see them: by `ClOrdID`, with a chain of replaces as one order.
+//! Today's orders: the ledger, and the facts about them that only FIX needs.
 
-use rialto_broker::ledger::Order;
-use rialto_broker::terms::Terms;
-use rialto_protocol::types::event::{EventHeader, FillBusted, FillCorrected};
-use rialto_protocol::types::{
-    AccountId, ClientOrderId, MatchNumber, Nanos, OrderRef, PortId, PortKind,
-};
+use std::collections::VecDeque;
+use std::path::PathBuf;
 
-use super::ReportBuilder;
-use super::rejects::ids_of_chain;
-use crate::encode::order_status;
-use crate::fields::number_of;
-use crate::report::{ExecId, ExecType, Execution};
-use crate::session::Session;
+use foldhash::{HashMap, HashSet};
+use rialto_broker::ledger::{self, Ledger, Order};
+use rialto_protocol::types::{AccountId, ClientOrderId, MatchNumber, OrderRef, PortId};
+use serde::{Deserialize, Serialize};
 
-/// Begins the `OrigClOrdID` of an order that has none, or is unknown.
-const BY_ORDER_ID: &str = "OrderID:";
+use crate::report::OrdStatus;
 
-impl ReportBuilder {
-    /// Today's order with this `ClOrdID` on a session's port.
-    pub(crate) fn order(&self, session: &Session, id: ClientOrderId) -> Option<Order> {
-        let port = self.port(session)?.id;
-        match self.newest {
-            Some((newest, order)) if newest == (port, id) => self.ledger.order(order).cloned(),
-            _ => self.ledger.find_by_id(port.0, id).or_else(|| {
-                let number = number_of(id.text().strip_prefix(BY_ORDER_ID.as_bytes())?)?;
-                Some(self.ledger.find(OrderRef(number))?.0).filter(|order| order.port == port)
-            }),
+/// The resend of an order of an earlier day is ignored if it is among this many most recent orders,
+/// and otherwise rejected as stale.
+const RECENT_IDS_MAX: usize = 16_384;
+
+#[derive(Debug, Serialize, Deserialize)]
+pub(crate) struct Orders {
+    pub(crate) ledger: Ledger,
+    /// The event with an order's `ClOrdID` follows its acceptance, perhaps in the next frame. Until
+    /// then the ledger cannot find the order by that id, so it is kept here.
+    pub(super) unidentified: Option<UnidentifiedOrder>,
+    /// The last `ClOrdID`s of each port's orders that may have come over FIX today.
+    pub(super) recent_ids: HashMap<PortId, VecDeque<ClientOrderId>>,
+    /// The ids of each port's last earlier day with orders: they may be resent to fill a gap.
+    pub(super) previous_day_ids: HashMap<PortId, HashSet<ClientOrderId>>,
+    /// The orders whose cancel waits for the end of their auction.
+    pub(super) pending_cancel: HashSet<OrderRef>,
+    /// The shares that were busted after their order had ended.
+    pub(super) late_busts: HashMap<OrderRef, u32>,
+    /// The event of the last correction of each fill.
+    pub(super) corrections: HashMap<FillKey, u64>,
+}
+
+/// An accepted order whose `ClOrdID` is known only from the broker's request.
+#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
+pub(super) struct UnidentifiedOrder {
+    pub(super) port: PortId,
+    pub(super) cl_ord_id: ClientOrderId,
+    pub(super) order: OrderRef,
+}
+
+/// One side of a trade.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
+pub(super) struct FillKey {
+    pub(super) match_number: u64,
+    pub(super) side: u8,
+}
+
+impl Orders {
+    pub(super) fn new(spill_directory: PathBuf) -> Self {
+        Self {
+            ledger: Ledger::new(None, true).spilling(spill_directory, ledger::Scope::Port),
+            unidentified: None,
+            recent_ids: HashMap::default(),
+            previous_day_ids: HashMap::default(),
+            pending_cancel: HashSet::default(),
+            late_busts: HashMap::default(),
+            corrections: HashMap::default(),
         }
     }
 
-    /// The id under which [`ReportBuilder::order`] finds the order with this `OrderID`.
-    pub(crate) fn id_of(&self, session: &Session, number: &str) -> Option<ClientOrderId> {
-        let stand_in = ClientOrderId::new(&format!("{BY_ORDER_ID}{number}"))?;
-        let is_found = |order: &Order| self.order(session, order.client_id).as_ref() == Some(order);
-        Some(
-            self.order(session, stand_in)
-                .filter(is_found)
-                .map_or(stand_in, |order| order.client_id),
-        )
-    }
-
-    /// Today's order that a status request means: on a session's port by any id of its chain, and
-    /// for a drop copy the firm's latest with this `ClOrdID`.
-    pub(crate) fn asked_order(&self, session: &Session, id: ClientOrderId) -> Option<Order> {
-        let port = self.port(session)?;
-        if port.kind == Some(PortKind::DropCopy) {
-            let ports = self.firms.iter().filter(|(_, firm)| **firm == port.firm);
-            let orders = ports.filter_map(|(port, _)| self.ledger.find_by_id(port.0, id));
-            return orders.max_by_key(|order| order.reference);
+    pub(super) fn begin_day(&mut self) {
+        // A port without orders keeps its older ids: a broker that was away for days may still
+        // resend requests of its last one.
+        for (port, ids) in self.recent_ids.drain() {
+            self.previous_day_ids.insert(port, ids.into_iter().collect());
         }
-        ids_of_chain(&session.session_state().requests, id).find_map(|id| self.order(session, id))
+        self.pending_cancel.clear();
     }
 
-    /// Whether a session without a journal seems to have had one today. An order over FIX always
-    /// has a client order id and channel 0. A drop copy goes by its firm's other sessions.
-    pub(crate) fn has_lost_journal(&self, session: &Session) -> bool {
-        let Some(own) = self.port(session) else { return false };
-        let is_witness = |port: PortId| match own.kind {
-            Some(PortKind::DropCopy) => {
-                self.firms.get(&port) == Some(&own.firm)
-                    && self.order_entry_session(port).is_some_and(|other| !other.had_journal)
-            }
-            _ => port == own.id,
-        };
-        self.last_ids.keys().copied().any(is_witness)
+    /// Only the trades of the current date can be busted or corrected.
+    pub(super) fn begin_date(&mut self) {
+        self.late_busts.clear();
+        self.corrections.clear();
     }
 
-    /// Whether a session's port has an open order that meets the condition.
-    pub(crate) fn has_open_order(&self, session: &Session, is: impl Fn(&Order) -> bool) -> bool {
-        self.port(session)
-            .is_some_and(|port| self.ledger.open_orders_of_port(port.id, OrderRef::NONE).any(is))
+    pub(super) fn note_recent_id(&mut self, port: PortId, cl_ord_id: ClientOrderId) {
+        let ids = self.recent_ids.entry(port).or_default();
+        if ids.len() == RECENT_IDS_MAX {
+            ids.pop_front();
+        }
+        ids.push_back(cl_ord_id);
     }
 
-    /// Whether an order had this `ClOrdID` on the previous day. All its reports are sent or queued.
-    pub(crate) fn is_from_previous_day(&self, session: &Session, id: ClientOrderId) -> bool {
-        let ids = self.port(session).and_then(|port| self.previous_day_ids.get(&port.id));
-        ids.is_some_and(|ids| ids.contains(&id))
+    /// Takes over the orders that a backfill has read up to the same event.
+    pub(super) fn adopt(&mut self, backfilled: Self) {
+        self.ledger.adopt(backfilled.ledger);
+        self.late_busts.extend(backfilled.late_busts);
+        self.corrections.extend(backfilled.corrections);
+        self.recent_ids.extend(backfilled.recent_ids);
     }
 
     /// The last order of this one's chain of replaces.
@@ -84,101 +96,35 @@ impl ReportBuilder {
         self.ledger.find_last(order.reference).unwrap_or_else(|| order.clone())
     }
 
-    /// The terms of an open order.
-    pub(crate) fn terms(&self, order: &Order) -> Option<Terms> {
-        Some(Terms::of(order, self.ledger.details(order.reference)?))
-    }
-
     /// An order as it is reported. Shares that were busted while it was open have left its
     /// quantity; only those busted later count as `busted`, because they undo a filled order.
-    pub(super) fn reported(&self, order: &Order) -> Order {
+    pub(super) fn as_reported(&self, order: &Order) -> Order {
         let mut order = order.clone();
         if order.busted > 0 {
             let late = self.late_busts.get(&order.reference).copied().unwrap_or(0);
             let early = order.busted - late;
             order.quantity = order.quantity.saturating_sub(early);
-            (order.executed, order.busted) = (order.executed.saturating_sub(early), late);
+            order.executed = order.executed.saturating_sub(early);
+            order.busted = late;
         }
         order
     }
 
-    /// The `OrdStatus`.
-    pub(super) fn status_of(&self, order: &Order) -> char {
-        let is_pending = order.end.is_none() && self.cancel_pending.contains(&order.reference);
-        if is_pending { '6' } else { order_status(&self.reported(order)) }
+    pub(super) fn ord_status(&self, order: &Order) -> OrdStatus {
+        if order.end.is_none() && self.pending_cancel.contains(&order.reference) {
+            return OrdStatus::PendingCancel;
+        }
+        OrdStatus::of(&self.as_reported(order))
     }
 
-    /// A report of the order's present state.
-    pub(super) fn execution(
+    /// The sequence of the event that reported one of today's fills, which is its `ExecID`.
+    pub(super) fn event_of_fill(
         &self,
-        order: &Order,
-        (id, time): (ExecId, Nanos),
-        exec_type: ExecType,
-    ) -> Execution {
-        let details = self.ledger.find(order.reference).map(|it| it.1);
-        Execution {
-            id,
-            time,
-            exec_type,
-            order: self.reported(order),
-            conditions: details.map(|it| it.conditions).unwrap_or_default(),
-            protection: details.and_then(|it| it.protection),
-            status: self.status_of(order),
-            scale: self.scale(order.instrument),
-            request: ClientOrderId::NONE,
-            original: ClientOrderId::NONE,
-            copy_of: None,
-            text: "".into(),
-            echo: Vec::new(),
-        }
-    }
-
-    /// A bust names the fill that it undoes.
-    pub(super) fn bust(&mut self, event: &FillBusted, header: &EventHeader, at: (u64, Nanos)) {
-        let traded =
-            self.ledger.order_of_fill(event.account, event.match_number, (event.order, event.side));
-        let last = self.ledger.find_last(traded);
-        let (order, is_closed) = last.map_or((traded, true), |it| (it.reference, it.end.is_some()));
-        if is_closed {
-            *self.late_busts.entry(order).or_default() += event.quantity.0;
-        }
-        let fill = self.exec_id_of_fill(event.account, event.match_number, traded);
-        let exec_type = ExecType::Busted {
-            exec_ref_id: self.event_id(fill),
-            match_number: event.match_number,
-            price: event.price,
-            quantity: event.quantity.0,
-        };
-        self.draft(order, header, at, exec_type, "trade busted by an operator", None);
-    }
-
-    /// A correction names the report that it corrects: the fill, or the previous correction.
-    pub(super) fn correct(
-        &mut self,
-        event: &FillCorrected,
-        header: &EventHeader,
-        at: (u64, Nanos),
-    ) {
-        let traded =
-            self.ledger.order_of_fill(event.account, event.match_number, (event.order, event.side));
-        let Some(Order { reference: order, .. }) = self.ledger.find_last(traded) else {
-            return;
-        };
-        let fill = self.exec_id_of_fill(event.account, event.match_number, traded);
-        let side = (event.match_number.0, event.side);
-        let corrected = self.corrections.insert(side, at.0).unwrap_or(fill);
-        let exec_type = ExecType::Corrected {
-            exec_ref_id: self.event_id(corrected),
-            match_number: event.match_number,
-            price: event.price,
-            quantity: event.quantity.0,
-        };
-        self.draft(order, header, at, exec_type, "trade price corrected by an operator", None);
-    }
-
-    /// The `ExecID` of one of today's fills.
-    fn exec_id_of_fill(&self, account: AccountId, number: MatchNumber, order: OrderRef) -> u64 {
-        let fill = self.ledger.find_fill(account, number, order);
-        fill.map_or(number.0, |fill| fill.sequence)
+        account: AccountId,
+        match_number: MatchNumber,
+        order: OrderRef,
+    ) -> u64 {
+        let fill = self.ledger.find_fill(account, match_number, order);
+        fill.map_or(match_number.0, |fill| fill.sequence)
     }
 }

@@ -16,14 +16,14 @@ const EXTENSION: &str = "loss";
 #[derive(Clone, Debug, Default)]
 pub(super) struct Loss {
     /// The broker may already have the reports up to this event, so they get `PossResend`.
-    pub(super) marked_event: u64,
+    pub(super) poss_resend_through: u64,
     /// The text of a `News` message; empty once it is journaled.
     pub(super) notice: String,
 }
 
 impl Loss {
-    pub(super) fn new(marked_event: u64, notice: &str) -> Self {
-        Self { marked_event, notice: notice.to_owned() }
+    pub(super) fn new(poss_resend_through: u64, notice: &str) -> Self {
+        Self { poss_resend_through, notice: notice.to_owned() }
     }
 
     pub(super) fn read(journal: &Path) -> Result<Self, Failure> {
@@ -41,7 +41,11 @@ impl Loss {
 
     /// Replaces the file atomically and durably.
     pub(super) fn write(&self, journal: &Path) -> io::Result<()> {
-        let text = format!("{}\n{}", self.marked_event, self.notice);
-        replace(&journal.with_extension(EXTENSION), UNRESTRICTED, text.as_bytes())
+        let new = journal.with_extension("loss.new");
+        let mut file = File::create(&new)?;
+        write!(file, "{}\n{}", self.poss_resend_through, self.notice)?;
+        file.sync_all()?;
+        fs::rename(new, journal.with_extension(EXTENSION))?;
+        sync_name(journal)
     }
 }

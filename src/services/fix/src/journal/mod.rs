@@ -19,64 +19,87 @@ use ironfix_core::message::MsgType;
 use jiff::Timestamp;
 use rialto_event_store::checkpoint::FileId;
 use rialto_runtime::sync::lock;
+use serde::{Deserialize, Serialize};
 
 use self::loss::Loss;
 pub(crate) use self::records::OWNER_ONLY;
 use self::records::{Condition, Day, Numbers, Records, Recovered};
 use crate::Failure;
 use crate::counters::COUNTS;
-use crate::protocol::{Numbered, Store, is_resent};
+use crate::protocol::{Numbered, Store, StoredMessage, is_resent};
 use crate::session_state::{Progress, SessionState};
 use crate::takeover::Point;
 
 pub(crate) struct Journal {
     path: PathBuf,
+    /// Whether the file had any record when it was opened.
+    existed: bool,
     /// `None` once the session is removed, so that another can open the file.
-    state: Mutex<Option<State>>,
+    ///
+    /// It is locked before `session_state`, so that the numbers in successive records never fall:
+    /// see the [lock order](crate::session).
+    state: Mutex<Option<OpenJournal>>,
     session_state: Arc<Mutex<SessionState>>,
     /// If messages of earlier days exceed this size, the session is logged out when a day begins,
     /// so that the next logon acknowledges them.
     earlier_days_bytes_max: u64,
 }
 
-struct State {
+struct OpenJournal {
     records: Records,
     /// The next outbound `MsgSeqNum`.
     next: u64,
     is_reset_owed: bool,
     day: Day,
     loss: Loss,
-    /// The `MsgSeqNum` and time of the Logon response; cleared by a resend.
-    logon: Option<(u64, Instant)>,
+    /// Cleared by a resend.
+    logon: Option<SentLogon>,
     /// The broker has received all messages below this `MsgSeqNum`.
     acknowledged: u64,
-    /// How far a checkpoint has the answers in the journal.
+    /// How far the gateway's checkpoint knows the rejects and mass cancels in this file.
     recalled: Option<Recalled>,
     /// Whether the session knows all of them, and so notes each further one itself.
     is_recalled: bool,
 }
 
 /// A journal's file, and the `MsgSeqNum` before which the session knows its answers.
-pub(crate) type Recalled = (FileId, u64);
+#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
+pub(crate) struct Recalled {
+    file: FileId,
+    next: u64,
+}
+
+/// The gateway's answer to a Logon.
+struct SentLogon {
+    seq_num: u64,
+    sent: Instant,
+}
+
+/// Where the outbound sequence continues.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct NextOut {
+    pub(crate) seq_num: u64,
+    /// Whether the next logon must reset both sequences.
+    pub(crate) is_reset_owed: bool,
+}
 
 /// A broker that finds a gap at logon sends a `ResendRequest` at once. If none arrives within this
 /// time, all messages before the Logon count as acknowledged.
 const RESEND_GRACE: Duration = Duration::from_secs(10);
 
 impl Journal {
-    /// Opens or creates the journal at `path`. Also returns whether it has any record.
-    /// [`Journal::recover`] must follow.
+    /// Opens or creates the journal at `path`. [`Journal::recover`] must follow.
     pub(crate) fn open(
         path: &Path,
         session_state: Arc<Mutex<SessionState>>,
         earlier_days_bytes_max: u64,
-    ) -> Result<(Self, bool), Failure> {
+    ) -> Result<Self, Failure> {
         let existed = fs::metadata(path).is_ok_and(|file| file.len() > 0);
         let (records, recovered) = Records::open(path).map_err(failure(path))?;
         let Recovered { numbers: Numbers { next, progress }, is_reset_owed, day } = recovered;
         lock(&session_state).resume(progress);
         let loss = Loss::read(path)?;
-        let state = State {
+        let state = OpenJournal {
             records,
             next,
             is_reset_owed,
@@ -87,8 +110,12 @@ impl Journal {
             recalled: None,
             is_recalled: false,
         };
-        let (path, state) = (path.to_owned(), Mutex::new(Some(state)));
-        Ok((Self { path, state, session_state, earlier_days_bytes_max }, existed))
+        let state = Mutex::new(Some(state));
+        Ok(Self { path: path.to_owned(), existed, state, session_state, earlier_days_bytes_max })
+    }
+
+    pub(crate) const fn existed(&self) -> bool {
+        self.existed
     }
 
     /// Deals with what a crash or a faulty disk has left. `last_event` is the end of the log.
@@ -107,7 +134,7 @@ impl Journal {
                 kept.display()
             );
         } else if condition == Condition::Torn || is_cache_lost {
-            self.change_loss(|loss| loss.marked_event = last_event)?;
+            self.change_loss(|loss| loss.poss_resend_through = last_event)?;
         }
         if condition == Condition::Torn {
             tracing::warn!("{}: the last record is incomplete, and is cut", self.path.display());
@@ -143,19 +170,20 @@ impl Journal {
         Ok(self.with(|state| state.reset(state.day.event, self.progress(), true))?)
     }
 
-    /// Begins an empty journal for a session that a venue's mark continues at the number `next`.
+    /// Begins an empty journal for a session that a venue's mark continues at `next_out`.
     /// `day` is the first event of the trading day. The broker may have the reports up to
-    /// `marked_event`.
+    /// `poss_resend_through`.
     pub(crate) fn begin_anew(
         &self,
-        (next, is_reset_owed): (u64, bool),
+        next_out: NextOut,
         day: u64,
-        marked_event: u64,
+        poss_resend_through: u64,
     ) -> io::Result<()> {
         self.with(|state| {
-            state.loss = Loss::new(marked_event, "");
+            state.loss = Loss::new(poss_resend_through, "");
             state.loss.write(&self.path)?;
-            state.begin(Day { event: day, first: next }, self.progress(), is_reset_owed)
+            let day = Day { event: day, first: next_out.seq_num };
+            state.begin(day, self.progress(), next_out.is_reset_owed)
         })
     }
 
@@ -175,12 +203,14 @@ impl Journal {
         self.change_loss(|loss| notice.clone_into(&mut loss.notice))
     }
 
-    /// The text that the broker has yet to get, if any, and the last event whose report it may
-    /// already have.
-    pub(crate) fn loss(&self) -> (Option<String>, u64) {
-        let Loss { marked_event, notice } =
-            self.with(|state| Ok(state.loss.clone())).unwrap_or_default();
-        (Some(notice).filter(|notice| !notice.is_empty()), marked_event)
+    /// The text of the `News` that the broker has yet to get, if any.
+    pub(crate) fn notice(&self) -> Option<String> {
+        self.with(|state| Ok(state.loss.notice.clone())).ok().filter(|notice| !notice.is_empty())
+    }
+
+    /// The last event whose report the broker may already have, although this journal lacks it.
+    pub(crate) fn poss_resend_through(&self) -> u64 {
+        self.with(|state| Ok(state.loss.poss_resend_through)).unwrap_or(0)
     }
 
     fn change_loss(&self, change: impl FnOnce(&mut Loss)) -> Result<(), Failure> {
@@ -191,16 +221,15 @@ impl Journal {
         changed.map_err(failure(&self.path))
     }
 
-    /// The next outbound `MsgSeqNum`, and whether the next logon must reset the numbers.
-    pub(crate) fn next_out(&self) -> io::Result<(u64, bool)> {
-        self.with(|state| Ok((state.next, state.is_reset_owed)))
+    pub(crate) fn next_out(&self) -> io::Result<NextOut> {
+        self.with(|state| Ok(NextOut { seq_num: state.next, is_reset_owed: state.is_reset_owed }))
     }
 
     /// Persists the current sequence numbers, so that a restart causes no needless resends.
-    pub(crate) fn checkpoint(&self) -> io::Result<()> {
+    pub(crate) fn save_numbers(&self) -> io::Result<()> {
         self.with(|state| {
             let numbers = Numbers { next: state.next, progress: self.progress() };
-            state.records.add_checkpoint(numbers, state.is_reset_owed);
+            state.records.add_numbers(numbers, state.is_reset_owed);
             state.records.commit()
         })
     }
@@ -215,7 +244,7 @@ impl Journal {
             state.day = Day { event, first: state.next };
             let numbers = Numbers { next: state.next, progress: self.progress() };
             state.records.add_day(event, numbers);
-            state.records.add_checkpoint(numbers, state.is_reset_owed);
+            state.records.add_numbers(numbers, state.is_reset_owed);
             state.records.commit()?;
             state.trim(numbers.progress)?;
             Ok(state.records.bytes_before(state.day.first) > self.earlier_days_bytes_max)
@@ -225,9 +254,9 @@ impl Journal {
     /// Call it after inbound messages were handled: they may acknowledge earlier messages.
     pub(crate) fn on_inbound(&self, now: Instant) -> io::Result<()> {
         self.with(|state| {
-            let expired = state.logon.take_if(|(_, since)| *since + RESEND_GRACE < now);
-            let Some((first, _)) = expired else { return Ok(()) };
-            state.acknowledged = first;
+            let expired = state.logon.take_if(|logon| logon.sent + RESEND_GRACE < now);
+            let Some(logon) = expired else { return Ok(()) };
+            state.acknowledged = logon.seq_num;
             state.trim(self.progress())
         })
     }
@@ -235,9 +264,9 @@ impl Journal {
     /// Calls `each` with the stored messages of the current trading day that no checkpoint covers.
     pub(crate) fn recall(&self, mut each: impl FnMut(&[u8])) -> io::Result<()> {
         self.with(|state| {
-            let known = state.recalled.filter(|(file, _)| *file == state.records.id());
+            let known = state.recalled.filter(|recalled| recalled.file == state.records.id());
             state.is_recalled = true;
-            let first = known.map_or(0, |(_, next)| next).max(state.day.first);
+            let first = known.map_or(0, |recalled| recalled.next).max(state.day.first);
             state.records.for_each(first..u64::MAX, |_, _, message| {
                 each(message);
                 true
@@ -245,12 +274,12 @@ impl Journal {
         })
     }
 
-    /// For a checkpoint. It also saves the journal's index.
-    pub(crate) fn recalled(&self) -> Option<Recalled> {
+    /// Saves the journal's index, and returns what a checkpoint must store of the journal.
+    pub(crate) fn save_recall_position(&self) -> Option<Recalled> {
         let mut state = lock(&self.state);
-        let State { records, next, day, recalled, is_recalled, .. } = state.as_mut()?;
+        let OpenJournal { records, next, day, recalled, is_recalled, .. } = state.as_mut()?;
         records.save_index(*day);
-        is_recalled.then(|| (records.id(), *next)).or(*recalled)
+        if *is_recalled { Some(Recalled { file: records.id(), next: *next }) } else { *recalled }
     }
 
     pub(crate) fn set_recalled(&self, recalled: Option<Recalled>) {
@@ -268,9 +297,8 @@ impl Journal {
         lock(&self.session_state).progress()
     }
 
-    /// The journal's lock is taken before that of the session state, so that the numbers in
-    /// successive records never fall.
-    fn with<T>(&self, action: impl FnOnce(&mut State) -> io::Result<T>) -> io::Result<T> {
+    /// Runs `action` under the lock of the journal.
+    fn with<T>(&self, action: impl FnOnce(&mut OpenJournal) -> io::Result<T>) -> io::Result<T> {
         action(lock(&self.state).as_mut().ok_or_else(|| io::Error::other("the journal is closed"))?)
     }
 
@@ -285,7 +313,7 @@ fn failure(path: &Path) -> impl FnOnce(io::Error) -> Failure {
     move |error| Failure::File { path: path.to_owned(), why: error.to_string() }
 }
 
-impl State {
+impl OpenJournal {
     /// Removes the acknowledged messages of earlier days.
     fn trim(&mut self, progress: Progress) -> io::Result<()> {
         let numbers = Numbers { next: self.next, progress };
@@ -302,8 +330,45 @@ impl State {
     fn begin(&mut self, day: Day, progress: Progress, is_reset_owed: bool) -> io::Result<()> {
         let numbers = Numbers { next: day.first, progress };
         self.records.reset(Recovered { numbers, is_reset_owed, day })?;
-        (self.next, self.day, self.is_reset_owed) = (day.first, day, is_reset_owed);
-        (self.logon, self.acknowledged, self.is_recalled) = (None, 0, true);
+        self.next = day.first;
+        self.day = day;
+        self.is_reset_owed = is_reset_owed;
+        self.logon = None;
+        self.acknowledged = 0;
+        self.is_recalled = true;
+        Ok(())
+    }
+
+    /// Writes the records of these messages at once. The recovery point moves from `before` to
+    /// `after`; a record before the last claims only the reports up to its own.
+    fn write_messages(
+        &mut self,
+        bytes: &[u8],
+        messages: &[Numbered],
+        before: Progress,
+        after: Progress,
+    ) -> io::Result<()> {
+        let mut progress = before;
+        let mut next = self.next;
+        for (index, message) in messages.iter().enumerate() {
+            assert!(message.number >= next, "no outbound number is used twice");
+            next = message.number + 1;
+            let is_last = index + 1 == messages.len();
+            if is_last {
+                progress = after;
+            } else {
+                progress.reported_event = progress.reported_event.max(message.event);
+            }
+            let numbers = Numbers { next, progress };
+            let msg_type = message.msg_type.as_str();
+            if is_resent(msg_type) {
+                self.records.add_message(msg_type, &bytes[message.range.clone()], numbers);
+            } else if is_last {
+                self.records.add_numbers(numbers, self.is_reset_owed);
+            }
+        }
+        self.records.commit()?;
+        self.next = next;
         Ok(())
     }
 }
@@ -311,29 +376,22 @@ impl State {
 impl Store for Journal {
     /// `messages` include all reports that the session state has handed out.
     fn append(&self, bytes: &[u8], messages: &[Numbered]) -> io::Result<()> {
-        let Some(last) = messages.last() else { return Ok(()) };
+        if messages.is_empty() {
+            return Ok(());
+        }
         let appended = self.with(|state| {
+            let session_state = lock(&self.session_state);
+            let before = session_state.progress();
+            let after = session_state.progress_after_write();
             // The session state is unlocked during the write, because the log follower needs it.
-            let (mut progress, after) = lock(&self.session_state).progress_around_sent();
-            for Numbered { number, kind, place, event } in messages {
-                progress.reported_event = progress.reported_event.max(*event);
-                let is_last = *number == last.number;
-                let progress = if is_last { after } else { progress };
-                let numbers = Numbers { next: number + 1, progress };
-                if is_resent(kind.as_str()) {
-                    state.records.add_message(kind.as_str(), &bytes[place.clone()], numbers);
-                } else if is_last {
-                    state.records.add_checkpoint(numbers, state.is_reset_owed);
-                }
-            }
-            state.records.commit()?;
-            state.next = last.number + 1;
+            drop(session_state);
+            state.write_messages(bytes, messages, before, after)?;
             lock(&self.session_state).mark_journaled(after.reported_event);
-            for Numbered { number, kind, .. } in messages {
-                COUNTS.send(kind.as_str());
-                if *kind == MsgType::Logon {
-                    state.logon = Some((*number, Instant::now()));
-                } else if *kind == MsgType::News {
+            for Numbered { number, msg_type, .. } in messages {
+                COUNTS.send(msg_type.as_str());
+                if *msg_type == MsgType::Logon {
+                    state.logon = Some(SentLogon { seq_num: *number, sent: Instant::now() });
+                } else if *msg_type == MsgType::News {
                     state.loss.notice.clear();
                     let _sent_again_after_a_restart = state.loss.write(&self.path);
                 }
@@ -343,14 +401,15 @@ impl Store for Journal {
         appended.inspect_err(self.log_error("write"))
     }
 
-    fn read(&self, numbers: Range<u64>, bytes_max: usize) -> io::Result<Vec<(u64, Vec<u8>)>> {
-        let (mut page, mut bytes) = (Vec::new(), 0);
+    fn read(&self, numbers: Range<u64>, bytes_max: usize) -> io::Result<Vec<StoredMessage>> {
+        let mut page = Vec::new();
+        let mut bytes = 0;
         let read = self.with(|state| {
             state.logon = None;
             // Journals of earlier releases also have the messages that are not resent.
-            state.records.for_each(numbers, |number, kind, message| {
-                if is_resent(kind) {
-                    page.push((number, message.to_vec()));
+            state.records.for_each(numbers, |number, msg_type, message| {
+                if is_resent(msg_type) {
+                    page.push(StoredMessage { number, frame: message.to_vec() });
                     bytes += message.len();
                 }
                 bytes < bytes_max

@@ -6,6 +6,7 @@
 //! reported event (8). The `MsgType` and the message follow. Length and checksum cover everything
 //! after the checksum.
 
+use std::borrow::Cow;
 use std::fs::{File, OpenOptions};
 use std::io::{self, BufReader, ErrorKind, Read as _, Seek as _, SeekFrom};
 use std::ops::Range;
@@ -22,9 +23,9 @@ use crate::session_state::Progress;
 enum Kind {
     /// A message that was sent.
     Message = 1,
-    /// A checkpoint: only the sequence numbers.
+    /// Only the sequence numbers.
     Numbers = 2,
-    /// A checkpoint that also requires the next logon to reset both sequence numbers to 1.
+    /// Only the sequence numbers, which the next logon must reset to 1.
     ResetOwed = 3,
     /// The start of a trading day. Its payload is the sequence of the day's first event, in 8
     /// bytes.
@@ -50,7 +51,7 @@ pub(super) struct Recovered {
 /// The state of the file after its last valid record, when it was opened.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Condition {
-    /// Nothing.
+    /// No bytes follow it.
     Intact,
     /// Bytes without a valid record, as a crash of the host leaves them. The next write cuts them.
     Torn,
@@ -86,6 +87,16 @@ struct IndexEntry {
     start: u64,
 }
 
+/// The index file beside the journal. It is a cache, valid only for the executable that wrote it.
+#[derive(Default, Serialize, Deserialize)]
+struct SavedIndex<'a> {
+    /// The end of the journal when it was saved.
+    end: u64,
+    /// The day of the last record at that time.
+    day: Day,
+    entries: Cow<'a, [IndexEntry]>,
+}
+
 /// Bounds the scan for a message. An index entry takes 16 bytes of memory.
 const INDEX_STRIDE_BYTES: u64 = 16 * 1_024;
 /// At this size the older half of the index is thinned out.
@@ -119,15 +130,14 @@ impl Records {
     }
 
     fn empty(path: &Path, file: File) -> Self {
-        let (index, batch) = (Vec::new(), Vec::new());
         Self {
             path: path.to_owned(),
             file,
             end: 0,
-            index,
+            index: Vec::new(),
             indexed: 0,
             condition: Condition::Intact,
-            batch,
+            batch: Vec::new(),
         }
     }
 
@@ -135,10 +145,14 @@ impl Records {
         let mut recovered = Recovered::default();
         recovered.numbers.next = 1;
         let size = self.file.metadata()?.len();
-        let saved = self.index_file().read::<(u64, Day, Vec<IndexEntry>)>();
-        let (indexed, day, mut index) = saved.filter(|it| it.0 <= size).unwrap_or_default();
-        (self.indexed, recovered.day) = (indexed, day);
-        let (mut damage, mut end) = (None, 0);
+        let saved = self.index_file().read::<SavedIndex<'_>>();
+        let saved = saved.filter(|saved| saved.end <= size).unwrap_or_default();
+        self.indexed = saved.end;
+        recovered.day = saved.day;
+        let mut index = saved.entries.into_owned();
+        let mut damage = None;
+        let mut end = 0;
+        // Each round reads a run of valid records. A further run means damage, not a torn end.
         let mut start = Some(index.last().map_or(0, |last| last.start));
         while let Some(offset) = start {
             let mut reader = RecordReader::new(&self.file, offset)?;
@@ -155,10 +169,14 @@ impl Records {
             }
             end = reader.start;
             start = self.next_valid(end + 1..size)?;
-            damage = damage.or(start.and(Some(Condition::Damaged(end))));
+            if start.is_some() && damage.is_none() {
+                damage = Some(Condition::Damaged(end));
+            }
         }
         let tail = if end < size { Condition::Torn } else { Condition::Intact };
-        (self.end, self.index, self.condition) = (end, index, damage.unwrap_or(tail));
+        self.end = end;
+        self.index = index;
+        self.condition = damage.unwrap_or(tail);
         Ok(recovered)
     }
 
@@ -173,7 +191,8 @@ impl Records {
     /// `day` is that of the last record.
     pub(super) fn save_index(&mut self, day: Day) {
         if self.condition == Condition::Intact && self.end >= self.indexed + UNINDEXED_BYTES {
-            self.index_file().write(&(self.end, day, &self.index));
+            let entries = Cow::Borrowed(&self.index[..]);
+            self.index_file().write(&SavedIndex { end: self.end, day, entries });
             self.indexed = self.end;
         }
     }
@@ -187,8 +206,9 @@ impl Records {
             window.rotate_left(1);
             window[PREFIX_BYTES] = byte?;
             let Some(skipped) = count.checked_sub(window.len() as u64) else { continue };
-            let (start, kinds) = (offsets.start + skipped, Kind::Message as u8..=Kind::Day as u8);
-            if let Some((length, checksum)) = prefix_of(&window)
+            let start = offsets.start + skipped;
+            let kinds = Kind::Message as u8..=Kind::Day as u8;
+            if let Some(Prefix { length, checksum }) = prefix_of(&window)
                 && kinds.contains(&window[PREFIX_BYTES])
                 && start + (PREFIX_BYTES + length) as u64 <= offsets.end
             {
@@ -203,7 +223,7 @@ impl Records {
     }
 
     /// Adds a record without a message to the batch.
-    pub(super) fn add_checkpoint(&mut self, numbers: Numbers, is_reset_owed: bool) {
+    pub(super) fn add_numbers(&mut self, numbers: Numbers, is_reset_owed: bool) {
         self.add(if is_reset_owed { Kind::ResetOwed } else { Kind::Numbers }, "", &[], numbers);
     }
 
@@ -219,7 +239,8 @@ impl Records {
     }
 
     fn add(&mut self, kind: Kind, msg_type: &str, message: &[u8], numbers: Numbers) {
-        let (Numbers { next, progress }, start) = (numbers, self.batch.len());
+        let Numbers { next, progress } = numbers;
+        let start = self.batch.len();
         self.batch.extend([0; PREFIX_BYTES]);
         self.batch.extend([kind as u8, u8::try_from(msg_type.len()).unwrap_or(0)]);
         for number in [next, progress.answered_seq_num, progress.reported_event] {
@@ -353,9 +374,9 @@ impl Records {
         Ok(Self::empty(&self.path, file))
     }
 
-    /// Appends a checkpoint to the new file, syncs it, and renames it over the old one.
+    /// Appends the sequence numbers to the new file, syncs it, and renames it over the old one.
     fn replace(mut self, old: &mut Self, recovered: Recovered) -> io::Result<()> {
-        self.add_checkpoint(recovered.numbers, recovered.is_reset_owed);
+        self.add_numbers(recovered.numbers, recovered.is_reset_owed);
         self.commit()?;
         self.file.sync_all()?;
         std::fs::rename(self.path.with_extension("new"), &self.path)?;
@@ -373,13 +394,18 @@ fn damaged(offset: u64) -> io::Error {
     io::Error::new(ErrorKind::InvalidData, format!("the record at byte {offset} is damaged"))
 }
 
-/// The length and checksum with which a record begins; `None` if the length is impossible.
-fn prefix_of(bytes: &[u8]) -> Option<(usize, u32)> {
+/// The fields with which a record begins.
+struct Prefix {
+    length: usize,
+    checksum: u32,
+}
+
+/// `None` if the length is impossible.
+fn prefix_of(bytes: &[u8]) -> Option<Prefix> {
     let (length, rest) = bytes.split_first_chunk()?;
-    let (length, checksum) = (u32::from_le_bytes(*length) as usize, rest.first_chunk()?);
-    (HEADER_BYTES..=RECORD_BYTES_MAX)
-        .contains(&length)
-        .then(|| (length, u32::from_le_bytes(*checksum)))
+    let length = u32::from_le_bytes(*length) as usize;
+    let checksum = u32::from_le_bytes(*rest.first_chunk()?);
+    (HEADER_BYTES..=RECORD_BYTES_MAX).contains(&length).then_some(Prefix { length, checksum })
 }
 
 fn is_valid(bytes: &[u8], checksum: u32) -> bool {
@@ -424,7 +450,7 @@ impl<'a> RecordReader<'a> {
         if !self.try_fill(&mut prefix)? {
             return Ok(None);
         }
-        let Some((length, checksum)) = prefix_of(&prefix) else { return Ok(None) };
+        let Some(Prefix { length, checksum }) = prefix_of(&prefix) else { return Ok(None) };
         let mut bytes = std::mem::take(&mut self.bytes);
         bytes.resize(length, 0);
         let is_complete = self.try_fill(&mut bytes)?;

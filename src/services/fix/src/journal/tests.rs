@@ -13,10 +13,18 @@ fn path(directory: &TempDir) -> PathBuf {
 }
 
 fn open(directory: &TempDir) -> Journal {
-    let (journal, _) =
-        Journal::open(&path(directory), Arc::default(), EARLIER_DAYS_BYTES_MAX).unwrap();
+    let journal = Journal::open(&path(directory), Arc::default(), EARLIER_DAYS_BYTES_MAX).unwrap();
     journal.recover(LAST_EVENT, false).unwrap();
     journal
+}
+
+fn next_out(journal: &Journal) -> (u64, bool) {
+    let NextOut { seq_num, is_reset_owed } = journal.next_out().unwrap();
+    (seq_num, is_reset_owed)
+}
+
+fn loss(journal: &Journal) -> (Option<String>, u64) {
+    (journal.notice(), journal.poss_resend_through())
 }
 
 /// Appends messages of one type in one batch.
@@ -25,8 +33,8 @@ fn append(journal: &Journal, kind: &MsgType, numbers: Range<u64>, text: &str) ->
     for number in numbers {
         let start = bytes.len();
         bytes.extend(format!("{number} {text}").bytes());
-        let place = start..bytes.len();
-        messages.push(Numbered { number, kind: kind.clone(), place, event: 0 });
+        let range = start..bytes.len();
+        messages.push(Numbered { number, msg_type: kind.clone(), range, event: 0 });
     }
     journal.append(&bytes, &messages)
 }
@@ -37,8 +45,8 @@ fn report(journal: &Journal, numbers: Range<u64>) {
 
 fn numbers(journal: &Journal, first: u64) -> Vec<u64> {
     let page = journal.read(first..u64::MAX, 3_000).unwrap();
-    assert!(page.iter().all(|(number, bytes)| bytes.starts_with(format!("{number} ").as_bytes())));
-    page.into_iter().map(|(number, _)| number).collect()
+    assert!(page.iter().all(|it| it.frame.starts_with(format!("{} ", it.number).as_bytes())));
+    page.into_iter().map(|it| it.number).collect()
 }
 
 fn files(directory: &TempDir, part: &str) -> Vec<PathBuf> {
@@ -58,15 +66,15 @@ fn a_reopened_journal_resumes_its_sequence_numbers() {
     journal.close();
 
     let journal = open(&directory);
-    assert_eq!(journal.next_out().unwrap(), (6, false));
+    assert_eq!(next_out(&journal), (6, false));
     assert_eq!(journal.progress(), Progress { answered_seq_num: 7, reported_event: 0 });
-    assert_eq!((numbers(&journal, 1), journal.loss()), (vec![1, 2], (None, 0)));
+    assert_eq!((numbers(&journal, 1), loss(&journal)), (vec![1, 2], (None, 0)));
     journal.reset().unwrap();
     assert!(numbers(&journal, 1).is_empty());
     report(&journal, 1..2);
     drop(journal);
     let journal = open(&directory);
-    assert_eq!((journal.next_out().unwrap().0, journal.progress().answered_seq_num), (2, 0));
+    assert_eq!((next_out(&journal).0, journal.progress().answered_seq_num), (2, 0));
     assert_eq!(numbers(&journal, 1), [1]);
 }
 
@@ -77,10 +85,10 @@ fn the_journal_of_a_release_is_continued() {
     let released = include_bytes!("../../tests/released/ALFA.journal");
     fs::write(path(&directory), released).unwrap();
     let journal = open(&directory);
-    assert_eq!((journal.next_out().unwrap(), journal.loss()), ((6, false), (None, 0)));
+    assert_eq!((next_out(&journal), loss(&journal)), ((6, false), (None, 0)));
     assert_eq!(journal.progress(), Progress { answered_seq_num: 5, reported_event: 61 });
     let page = journal.read(1..6, usize::MAX).unwrap();
-    let ids = page.iter().map(|(number, bytes)| (*number, crate::fields::value_of(bytes, 11)));
+    let ids = page.iter().map(|it| (it.number, crate::fields::value_of(&it.frame, 11)));
     assert_eq!(ids.collect::<Vec<_>>(), [(2, Some(&b"rests"[..])), (4, Some(b"stop"))]);
     report(&journal, 6..7);
     assert!(fs::read(path(&directory)).unwrap().starts_with(released));
@@ -96,8 +104,8 @@ fn a_torn_record_is_cut_and_what_it_may_have_reported_is_marked() {
         let zeros = vec![0; cut % 2 * 100];
         fs::write(path(&directory), [&whole[..whole.len() - cut], &zeros].concat()).unwrap();
         let journal = open(&directory);
-        assert_eq!((journal.next_out().unwrap(), numbers(&journal, 1)), ((3, false), vec![1, 2]));
-        assert_eq!(journal.loss(), (None, LAST_EVENT));
+        assert_eq!((next_out(&journal), numbers(&journal, 1)), ((3, false), vec![1, 2]));
+        assert_eq!(loss(&journal), (None, LAST_EVENT));
         report(&journal, 3..4);
         assert_eq!(fs::read(path(&directory)).unwrap(), whole);
     }
@@ -126,14 +134,14 @@ fn a_damaged_journal_is_kept_and_the_broker_must_reset() {
     // All of it survives restarts and new days, until the broker has reset and has the notice.
     open(&directory).begin_day(800).unwrap();
     let journal = open(&directory);
-    assert_eq!(journal.next_out().unwrap(), (1, true));
+    assert_eq!(next_out(&journal), (1, true));
     assert_eq!(journal.progress(), Progress { answered_seq_num: 0, reported_event: 77 });
-    assert!(matches!(journal.loss(), (Some(notice), LAST_EVENT) if notice.contains("damaged")));
+    assert!(matches!(loss(&journal), (Some(notice), LAST_EVENT) if notice.contains("damaged")));
     journal.reset().unwrap();
     append(&journal, &MsgType::News, 1..2, "").unwrap();
     drop(journal);
     let journal = open(&directory);
-    assert_eq!((journal.next_out().unwrap(), journal.loss()), ((2, false), (None, LAST_EVENT)));
+    assert_eq!((next_out(&journal), loss(&journal)), ((2, false), (None, LAST_EVENT)));
 }
 
 #[test]
@@ -156,7 +164,7 @@ fn a_reset_on_a_full_disk_changes_nothing() {
     let new = directory.path().join("ALFA.new");
     std::os::unix::fs::symlink("/dev/full", &new).unwrap();
     assert!(journal.reset().is_err());
-    assert_eq!((journal.next_out().unwrap(), numbers(&journal, 1)), ((4, false), vec![1, 2, 3]));
+    assert_eq!((next_out(&journal), numbers(&journal, 1)), ((4, false), vec![1, 2, 3]));
     assert_eq!(journal.progress().answered_seq_num, 7);
 }
 
@@ -188,7 +196,7 @@ fn acknowledged_messages_of_earlier_days_are_removed() {
     drop(journal);
     let journal = open(&directory);
     assert_eq!(numbers(&journal, 1), [first, first + 1, first + 2]);
-    assert_eq!(journal.next_out().unwrap().0, 2 * MESSAGES + 1);
+    assert_eq!(next_out(&journal).0, 2 * MESSAGES + 1);
     assert!(!journal.begin_day(10).unwrap());
     assert_eq!(journal.with(|state| Ok(state.day.first)).unwrap(), 2 * MESSAGES + 1);
 }
@@ -199,7 +207,7 @@ fn after_a_checkpoint_only_the_end_is_read_until_a_resend_meets_damage() {
     let journal = open(&directory);
     journal.reset().unwrap();
     report(&journal, 1..50_000);
-    let recalled = journal.recalled();
+    let recalled = journal.save_recall_position();
     report(&journal, 50_000..50_010);
     drop(journal);
     let mut bytes = fs::read(path(&directory)).unwrap();
@@ -209,11 +217,11 @@ fn after_a_checkpoint_only_the_end_is_read_until_a_resend_meets_damage() {
     let (journal, mut count) = (open(&directory), 0);
     journal.set_recalled(recalled);
     journal.recall(|_| count += 1).unwrap();
-    assert_eq!((journal.next_out().unwrap(), count), ((50_010, false), 10));
+    assert_eq!((next_out(&journal), count), ((50_010, false), 10));
     for first in (25_000..50_010).step_by(997) {
         assert_eq!(numbers(&journal, first)[0], first);
     }
     assert!(journal.read(1..9, 3_000).is_err());
     drop(journal);
-    assert_eq!(open(&directory).next_out().unwrap(), (1, true));
+    assert_eq!(next_out(&open(&directory)), (1, true));
 }

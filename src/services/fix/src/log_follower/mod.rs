@@ -26,10 +26,10 @@ use rialto_protocol::types::{Nanos, Position};
 use rialto_runtime::deadlines::FIX_LOG_STALL;
 use tokio::task::yield_now;
 
-pub(crate) use self::open::{Followers, open};
+pub(crate) use self::open::{Followers, Opening, open};
 use crate::execution_reports::{ReportBuilder, Role, backfill};
 use crate::market_data::BookFollower;
-use crate::recovery::{CursorFile, RETIRED};
+use crate::recovery::{CursorFile, RETIRED, TimedCursor};
 use crate::session::Session;
 use crate::{Failure, checkpoint};
 
@@ -39,32 +39,55 @@ const POLL_IDLE: Duration = Duration::from_millis(10);
 const POLL_STANDBY: Duration = Duration::from_millis(50);
 /// Polling interval while a request is pending.
 const POLL_PENDING: Duration = Duration::from_millis(1);
-/// Interval at which cancels check again for orders that the view has lacked.
+/// Interval at which cancels check again for orders that were still unread.
 const CANCEL_RETRY: Duration = Duration::from_millis(100);
 
-/// Why a request is rejected while the log does not show the present.
-const STALLED: &str =
-    "the gateway is not receiving the exchange's events; until it does, it takes only cancels";
-pub(crate) const BEHIND: &str = "the gateway is behind the exchange's events; until it has caught \
-     up, it takes only cancels and reductions";
-pub(crate) const READING: &str = "the gateway is behind the exchange's events and still reading \
-     the day; until it has caught up, it takes only cancels and mass cancels";
+/// Why the market state may not show the present. It decides which requests are taken.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Staleness {
+    /// The log does not grow. Only cancels are taken.
+    Stalled,
+    /// The gateway has yet to read a part of the log. Cancels and reductions are taken.
+    Behind,
+    /// The same while a session has no OUCH session, without which a reduction has no `UserRefNum`.
+    BehindWithoutOuch,
+}
 
-/// Why the gateway does not follow the log, or no longer.
+impl Staleness {
+    /// The text of a reject.
+    pub(crate) const fn text(self) -> &'static str {
+        match self {
+            Self::Stalled => {
+                "the gateway is not receiving the exchange's events; until it does, it takes only \
+                 cancels"
+            }
+            Self::Behind => {
+                "the gateway is behind the exchange's events; until it has caught up, it takes \
+                 only cancels and reductions"
+            }
+            Self::BehindWithoutOuch => {
+                "the gateway is behind the exchange's events and still reading the day; until it \
+                 has caught up, it takes only cancels and mass cancels"
+            }
+        }
+    }
+}
+
+/// Why the gateway ends.
 #[derive(Debug)]
-pub(crate) enum Stop {
+pub(crate) enum Exit {
     /// By a signal.
     Requested,
     /// The gateway must start again, for this reason.
-    Again(&'static str),
+    Restart(&'static str),
     Failed(Failure),
 }
 
-impl Stop {
-    pub(crate) const REPLACED: Self = Self::Again("the node's logs were replaced");
+impl Exit {
+    pub(crate) const REPLACED: Self = Self::Restart("the node's logs were replaced");
 }
 
-impl<T: Into<Failure>> From<T> for Stop {
+impl<T: Into<Failure>> From<T> for Exit {
     fn from(failure: T) -> Self {
         Self::Failed(failure.into())
     }
@@ -72,7 +95,10 @@ impl<T: Into<Failure>> From<T> for Stop {
 
 #[derive(Debug)]
 pub(crate) struct LogFollower {
-    state: Mutex<State>,
+    /// It is taken before the locks of a session's seat, journal and state: see the
+    /// [lock order](crate::session).
+    market: Mutex<MarketState>,
+    /// Makes a follower that is behind pause for the tasks that wait for `market`.
     priority: Priority,
     tail: Mutex<LogTail>,
     stalled_since: Mutex<Option<Instant>>,
@@ -83,25 +109,28 @@ pub(crate) struct LogFollower {
     pub(crate) lags: Lags,
     pub(crate) access: Arc<ClientAccess>,
     thread: OnceLock<Thread>,
-    /// The follower of order entry, if this is that of the drop copies.
-    ahead: Option<Arc<Self>>,
-    /// The thread of the drop copies, in the other case.
-    trailing: OnceLock<Thread>,
+    /// In the follower of the drop copies, the follower that it trails.
+    order_entry: Option<Arc<Self>>,
+    /// In the follower of order entry, the thread of the one that trails it.
+    drop_copy_thread: OnceLock<Thread>,
 }
 
+/// The instruments, the trading day and the sessions' orders, as of the last event applied.
 #[derive(Debug)]
-pub(crate) struct State {
+pub(crate) struct MarketState {
     follower: Follower,
     pub(crate) reports: ReportBuilder,
     freshness: Arc<Freshness>,
-    /// The start of the log's last day, and the log's end, when the follower was opened.
+    /// The start of the log's last day when the follower was opened.
     last_day: Option<Position>,
+    /// The end of the log at that time. The events before it are replayed.
     replay_end: Position,
-    /// Until the view first has all that earlier processes did, and a whole day.
+    /// Set until the replay has ended and the start of the day has been read. Until then it is
+    /// unknown what an earlier process has done with a request that is resent.
     pub(crate) defers_resends: bool,
 }
 
-impl State {
+impl MarketState {
     pub(crate) const fn view(&self) -> &MarketView {
         self.follower.view()
     }
@@ -115,16 +144,20 @@ impl State {
         self.view().day().map_or(0, |day| day.started.sequence)
     }
 
+    /// The log time at which the trading day began.
+    pub(crate) fn day_start_time(&self) -> Option<Nanos> {
+        self.view().day().map(|day| day.started.time)
+    }
+
     /// Whether order entry is closed until the next trading day.
     pub(crate) fn is_day_over(&self) -> bool {
         self.view().day().is_none_or(|day| day.is_over)
     }
 
-    /// Why the view may not show the present, in words for a broker.
-    pub(crate) fn stale(&self) -> Option<&'static str> {
+    pub(crate) fn staleness(&self) -> Option<Staleness> {
         match self.freshness.stale() {
-            Some(Stale::Log(_)) => Some(STALLED),
-            _ => self.is_behind().then_some(BEHIND),
+            Some(Stale::Log(_)) => Some(Staleness::Stalled),
+            _ => self.is_behind().then_some(Staleness::Behind),
         }
     }
 
@@ -132,14 +165,13 @@ impl State {
         self.freshness.is_behind() || self.is_replaying() || self.view().is_starting()
     }
 
-    /// A reader after the last event applied, and the log time of that event.
-    fn place(&self) -> (Reader, Nanos) {
-        (self.follower.events().clone(), self.reports.time)
+    fn read_position(&self) -> ReadPosition {
+        ReadPosition { reader: self.follower.events().clone(), time: self.reports.saved.log.time }
     }
 
     /// Whether events of before this process are still unread.
     pub(crate) const fn is_replaying(&self) -> bool {
-        self.reports.is_replaying
+        self.reports.is_replaying()
     }
 
     /// Whether the view has the ports and orders that the last day has begun with.
@@ -147,22 +179,27 @@ impl State {
         Some(self.events().position()) > self.last_day && !self.view().is_starting()
     }
 
-    /// Applies a batch. Returns whether more was there before it began.
-    fn follow(&mut self, books: &BookFollower) -> Result<bool, ViewError> {
+    /// Applies a batch. Returns whether a backlog is left.
+    fn apply_batch(&mut self, books: &BookFollower) -> Result<bool, ViewError> {
         let Self { follower, reports, freshness, replay_end, .. } = self;
-        let (start, leads) = (follower.events().position(), reports.role == Role::Orders);
-        let end = if leads { follower.events().committed() } else { books.trail.end() };
+        // The drop copies and the books read only what the follower of order entry has read.
+        let is_first_reader = reports.role.is_order_entry();
+        let start = follower.events().position();
+        let end = if is_first_reader { follower.events().committed() } else { books.trail.end() };
         if start < end {
-            let end = if reports.is_replaying { end.min(*replay_end) } else { end };
-            follower.follow_orders(start.plus(BATCH_BYTES).min(end), reports)?;
-            if reports.is_replaying && follower.events().position() >= *replay_end {
-                reports.is_replaying = false;
-                reports.throttle_stopped();
+            let mut batch_end = start.plus(BATCH_BYTES).min(end);
+            if reports.is_replaying() {
+                // No batch mixes replayed events with new ones.
+                batch_end = batch_end.min(*replay_end);
+            }
+            follower.follow_orders(batch_end, reports)?;
+            if reports.is_replaying() && follower.events().position() >= *replay_end {
+                reports.set_replaying(false);
             }
             reports.end_batch();
             checkpoint::write(follower, reports)?;
         }
-        if leads {
+        if is_first_reader {
             books.trail.lead(follower);
         }
         freshness.note(follower.events().position(), follower.events().committed());
@@ -170,8 +207,17 @@ impl State {
     }
 }
 
-fn cursor_of((reader, time): (Reader, Nanos)) -> Result<Option<(Cursor, Nanos)>, StoreError> {
-    Ok(Cursor::of(&reader)?.map(|cursor| (cursor, time)))
+/// The place after the last event applied. It is a copy, so its cursor is found without a lock.
+struct ReadPosition {
+    reader: Reader,
+    /// The log time of that event.
+    time: Nanos,
+}
+
+impl ReadPosition {
+    fn cursor(self) -> Result<Option<TimedCursor>, StoreError> {
+        Ok(Cursor::of(&self.reader)?.map(|cursor| TimedCursor { cursor, time: self.time }))
+    }
 }
 
 /// The log time of an event; 0 if it is retired.
@@ -195,9 +241,18 @@ impl LogFollower {
     }
 
     /// Locks the current market state. No events are applied while the caller holds the guard.
-    pub(crate) fn read(&self) -> MutexGuard<'_, State> {
+    pub(crate) fn lock(&self) -> MutexGuard<'_, MarketState> {
         self.priority.claim();
-        self.state.lock()
+        self.market.lock()
+    }
+
+    /// As [`LogFollower::lock`], but `None` while the ports and orders with which a day starts are
+    /// being read. A request would then be rejected for no lasting reason.
+    pub(crate) fn lock_unless_day_starts(&self) -> Option<MutexGuard<'_, MarketState>> {
+        let market = self.lock();
+        let is_starting =
+            market.view().is_starting() && market.staleness() == Some(Staleness::Behind);
+        (!is_starting).then_some(market)
     }
 
     /// Whether the log has been stalled for so long that brokers should look elsewhere. The
@@ -209,48 +264,57 @@ impl LogFollower {
     /// Makes sure that the cursor file covers an event that has been applied.
     pub(crate) fn cover(&self, event: u64) -> io::Result<()> {
         self.cursor_file.cover(event, || {
-            let place = self.state.lock().place();
-            cursor_of(place)
+            let position = self.market.lock().read_position();
+            position.cursor()
         })
     }
 
     /// Applies a batch. Returns whether a backlog is left.
     fn step(&self) -> bool {
-        let mut state = self.state.lock();
-        let has_backlog = state.follow(&self.books).map_err(|error| self.books.trail.fail(error));
-        if state.defers_resends && !state.is_replaying() && !state.view().is_starting() {
-            state.defers_resends = false;
-            self.own().for_each(|session| session.handle_deferred(&mut state));
+        let mut market = self.market.lock();
+        // The follower's thread finds an error in the trail, and ends the gateway.
+        let has_backlog =
+            market.apply_batch(&self.books).map_err(|error| self.books.trail.fail(error));
+        if market.defers_resends && !market.is_replaying() && !market.view().is_starting() {
+            market.defers_resends = false;
+            for session in self.served() {
+                session.handle_deferred(&mut market);
+            }
         }
-        let is_copy_due = state.reports.copied.take_report();
-        MutexGuard::unlock_fair(state);
+        let is_copy_due = market.reports.role.take_copy_due();
+        MutexGuard::unlock_fair(market);
         if is_copy_due {
-            self.wake_copies();
+            self.wake_drop_copies();
         }
         has_backlog == Ok(true)
     }
 
-    fn wake_copies(&self) {
-        if let Some(thread) = self.trailing.get() {
+    fn wake_drop_copies(&self) {
+        if let Some(thread) = self.drop_copy_thread.get() {
             thread.unpark();
         }
     }
 
-    /// Polls the log, for a task that has other work.
-    pub(crate) fn follow(&self) {
-        self.ahead.as_ref().inspect(|ahead| ahead.follow());
-        if self.freshness.is_behind() || self.step() {
-            self.thread.get().inspect(|thread| thread.unpark());
+    /// Applies at most one batch, for a task that has other work. A backlog is left to the
+    /// follower's thread.
+    pub(crate) fn poll(&self) {
+        if let Some(order_entry) = &self.order_entry {
+            order_entry.poll();
+        }
+        let has_backlog = self.freshness.is_behind() || self.step();
+        if has_backlog && let Some(thread) = self.thread.get() {
+            thread.unpark();
         }
     }
 
-    /// Applies the events that are committed by now, unless the view is stale. Returns whether it
-    /// has.
+    /// Applies the events that are committed by now, unless the market state is stale. Returns
+    /// whether it has.
     pub(crate) async fn catch_up(&self) -> bool {
-        let end = self.read().events().committed();
+        let end = self.lock().events().committed();
         while self.freshness.stale().is_none() {
-            let has_backlog = self.ahead.as_ref().is_some_and(|ahead| ahead.step());
-            if !(self.step() || has_backlog) || self.read().events().position() >= end {
+            let mut has_backlog = self.order_entry.as_ref().is_some_and(|first| first.step());
+            has_backlog |= self.step();
+            if !has_backlog || self.lock().events().position() >= end {
                 return true;
             }
             yield_now().await;
@@ -261,7 +325,7 @@ impl LogFollower {
     /// Busy-polls the log. The runtime polls the sockets whenever this yields.
     pub(crate) async fn spin(&self) {
         loop {
-            self.follow();
+            self.poll();
             yield_now().await;
         }
     }
@@ -270,50 +334,44 @@ impl LogFollower {
     /// if no session can need this follower.
     ///
     /// It needs a thread of its own: one task that blocks can hold up the runtime's timers.
-    pub(crate) fn run(self: &Arc<Self>) -> Option<Stop> {
-        let _set_once = self.ahead.as_ref().map(|ahead| ahead.trailing.set(thread::current()));
-        let _set_once = self.thread.set(thread::current());
+    pub(crate) fn run(self: &Arc<Self>) -> Option<Exit> {
+        self.thread.set(thread::current()).expect("a follower has one thread");
+        if let Some(order_entry) = &self.order_entry {
+            order_entry.drop_copy_thread.set(thread::current()).expect("one follower trails it");
+        }
         self.freshness.begin();
-        let (mut logged, mut backfilling, mut retried) = (None, None, Instant::now());
-        while self.ahead.is_none() || self.sessions.iter().any(|it| it.access.may_be_drop_copy()) {
+        let mut logged_staleness = None;
+        let mut backfill_thread = None;
+        let mut cancels_retried = Instant::now();
+        while self.is_needed() {
             let began = Instant::now();
             let has_backlog = self.step();
-            let read = self.books.trail.check();
-            let tail_state = self.tail.lock().state_after(&read);
-            if tail_state == TailState::Replaced {
-                self.freshness.note_log(tail_state);
-                return Some(Stop::REPLACED);
-            } else if let Err(failure) = read {
-                return Some(failure.into());
+            if let Err(exit) = self.check_log(&mut logged_staleness) {
+                return Some(exit);
             }
-            self.note_log(tail_state, &mut logged);
-            let (day, has_gap) = {
-                let state = &mut *self.state.lock();
-                self.backfill_marked(&state.reports, &mut backfilling);
-                (state.day_start(), std::mem::take(&mut state.reports.has_gap))
-            };
+            let mut market = self.market.lock();
+            self.backfill_marked(&market.reports, &mut backfill_thread);
+            let day_start = market.day_start();
+            let has_gap = market.reports.take_gap();
+            let has_drop_copy = find_drop_copies(&mut market.reports);
+            drop(market);
             // A gateway without reports must keep its cursor within the log too.
-            let _logged_with_the_next_report = self.cover(day);
+            let _logged_with_the_next_report = self.cover(day_start);
             if has_gap {
                 self.tell_of_skipped_events();
             }
-            let mut is_pending = false;
-            for session in self.own() {
-                is_pending |= session.awaits_exchange();
-                session.reject_stale();
+            let is_pending = self.served().any(|session| session.awaits_exchange());
+            self.served().for_each(|session| session.reject_overdue());
+            if began - cancels_retried > CANCEL_RETRY {
+                self.served().for_each(|session| session.retry_cancels());
+                cancels_retried = began;
             }
-            if began - retried > CANCEL_RETRY {
-                self.own().for_each(|session| session.retry_cancels());
-                retried = began;
+            // Only this timer wakes the drop copies for the orders of ports without a session here.
+            if has_drop_copy {
+                self.wake_drop_copies();
             }
-            // For the orders of ports that have no session here.
-            if self.ahead.is_none() && self.state.lock().reports.review_copies() {
-                self.wake_copies();
-            }
-            let stands_by = self.sessions.iter().all(|session| session.stands_by());
-            let idle = if stands_by { POLL_STANDBY } else { POLL_IDLE };
             if !has_backlog {
-                thread::park_timeout(if is_pending { POLL_PENDING } else { idle });
+                thread::park_timeout(if is_pending { POLL_PENDING } else { self.idle_interval() });
             } else if self.freshness.is_behind() {
                 self.priority.give_way(began.elapsed());
             }
@@ -322,8 +380,21 @@ impl LogFollower {
         None
     }
 
-    fn own(&self) -> impl Iterator<Item = &Arc<Session>> {
-        self.sessions.iter().filter(|it| it.access.is_drop_copy() == self.ahead.is_some())
+    const fn is_for_drop_copies(&self) -> bool {
+        self.order_entry.is_some()
+    }
+
+    fn is_needed(&self) -> bool {
+        !self.is_for_drop_copies() || self.sessions.iter().any(|it| it.access.may_be_drop_copy())
+    }
+
+    fn idle_interval(&self) -> Duration {
+        if self.sessions.iter().all(|it| it.stands_by()) { POLL_STANDBY } else { POLL_IDLE }
+    }
+
+    /// The sessions whose reports this follower builds.
+    fn served(&self) -> impl Iterator<Item = &Arc<Session>> {
+        self.sessions.iter().filter(|it| it.access.is_drop_copy() == self.is_for_drop_copies())
     }
 
     /// Reads the orders of sessions whose first logon was elsewhere, for one at a time.
@@ -335,16 +406,17 @@ impl LogFollower {
         if last.as_ref().is_none_or(JoinHandle::is_finished)
             && let Some(index) = reports.awaiting_backfill().next().map(|session| session.index)
         {
-            let (main, thread) = (Arc::clone(self), thread::Builder::new().name("backfill".into()));
+            let main = Arc::clone(self);
+            let thread = thread::Builder::new().name("backfill".into());
             *last = thread.spawn(move || backfill(&main, index)).ok();
         }
     }
 
     fn tell_of_skipped_events(&self) {
         tracing::error!("reports are missing: events were retired unread");
-        for session in self.own().filter(|session| !session.is_removed()) {
+        for session in self.served().filter(|session| !session.is_removed()) {
             if let Some(seat) = session.seat.as_ref().filter(|_| session.stands_by()) {
-                let day = self.read().day_start();
+                let day = self.lock().day_start();
                 seat.on_retired(day);
             } else if let Err(failure) = session.journal.add_notice(RETIRED) {
                 tracing::error!("{failure}");
@@ -355,21 +427,45 @@ impl LogFollower {
         }
     }
 
-    fn note_log(&self, log: TailState, logged: &mut Option<Stale>) {
+    /// Notes whether the log is live, and logs each change from `logged`. Fails if the log cannot
+    /// be followed any further.
+    fn check_log(&self, logged: &mut Option<Stale>) -> Result<(), Exit> {
+        let read = self.books.trail.check();
+        let tail_state = self.tail.lock().state_after(&read);
+        if tail_state == TailState::Replaced {
+            self.freshness.note_log(tail_state);
+            return Err(Exit::REPLACED);
+        }
+        read?;
         let mut since = self.stalled_since.lock();
-        *since = (log != TailState::Live).then(|| since.unwrap_or_else(Instant::now));
+        *since = (tail_state != TailState::Live).then(|| since.unwrap_or_else(Instant::now));
         drop(since);
-        self.freshness.note_log(log);
-        match self.freshness.stale() {
-            now if std::mem::replace(logged, now) == now => {}
-            Some(Stale::Reader) if self.ahead.is_some() => {
+        self.freshness.note_log(tail_state);
+        let stale = self.freshness.stale();
+        if stale != *logged {
+            *logged = stale;
+            self.log_staleness(stale);
+        }
+        Ok(())
+    }
+
+    fn log_staleness(&self, stale: Option<Stale>) {
+        if self.is_for_drop_copies() {
+            if stale == Some(Stale::Reader) {
                 tracing::warn!("drop copies are more than 1 s late");
             }
-            _ if self.ahead.is_some() => {}
-            None => tracing::info!("the event log is current again"),
-            Some(why) => {
-                tracing::warn!("{why}; orders and replaces are rejected, cancels are forwarded")
-            }
+        } else if let Some(why) = stale {
+            tracing::warn!("{why}; orders and replaces are rejected, cancels are forwarded");
+        } else {
+            tracing::info!("the event log is current again");
         }
+    }
+}
+
+/// Whether the builder is that of order entry, and a drop copy is logged on.
+fn find_drop_copies(reports: &mut ReportBuilder) -> bool {
+    match &mut reports.role {
+        Role::OrderEntry(role) => role.find_drop_copies(&reports.saved, &reports.sessions),
+        Role::DropCopy(_) | Role::Backfill(_) => false,
     }
 }

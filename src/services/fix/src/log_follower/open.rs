@@ -12,25 +12,36 @@ use rialto_protocol::types::Nanos;
 use rialto_protocol::types::event::{Event, EventHeader};
 use rialto_runtime::deadlines::READER_LAG;
 
-use super::{LogFollower, State, cursor_of, day_since, time_of_event};
-use crate::execution_reports::{ReportBuilder, Role};
+use super::{LogFollower, MarketState, day_since, time_of_event};
+use crate::Failure;
+use crate::checkpoint::{self, Resumed};
+use crate::execution_reports::{Parts, Port, ReportBuilder, Role, SavedState};
 use crate::gateway::Options;
 use crate::market_data::BookFollower;
 use crate::recovery::CursorFile;
-use crate::session::Session;
-use crate::{Failure, checkpoint};
+use crate::session::{FirstReports, Session};
 
 #[derive(Clone, Debug)]
 pub(crate) struct Followers {
-    pub(crate) orders: Arc<LogFollower>,
+    pub(crate) order_entry: Arc<LogFollower>,
     /// `None` if no session can be a drop copy.
-    pub(crate) copies: Option<Arc<LogFollower>>,
+    pub(crate) drop_copy: Option<Arc<LogFollower>>,
+}
+
+/// What the followers of some sessions are opened with.
+#[derive(Clone, Copy)]
+pub(crate) struct Opening<'a> {
+    pub(crate) options: &'a Options,
+    pub(crate) cursor_file: &'a Arc<CursorFile>,
+    pub(crate) sessions: &'a [Arc<Session>],
+    /// Whether the gateway is starting. The followers of a reload have no checkpoints.
+    pub(crate) is_startup: bool,
 }
 
 /// Tells sessions of their ports, whose kind decides their follower.
-struct Ports<'a>(&'a [Arc<Session>]);
+struct PortKinds<'a>(&'a [Arc<Session>]);
 
-impl OrderSide for Ports<'_> {
+impl OrderSide for PortKinds<'_> {
     fn skips(&mut self, _: &EventHeader, _: &LogRecord<'_>) -> bool {
         true
     }
@@ -44,7 +55,7 @@ impl OrderSide for Ports<'_> {
     }
 }
 
-impl Ports<'_> {
+impl PortKinds<'_> {
     /// Reads the start of the last day. A port that is defined later has no earlier reports, so its
     /// session can change followers then.
     fn read(mut self, log: Reader) -> Result<(), ViewError> {
@@ -80,112 +91,124 @@ fn go_back(follower: &mut Follower, reports: &ReportBuilder) -> Result<(), ViewE
     follower.begin_at(day_since(log, since)?.position())
 }
 
-impl State {
-    fn open(
-        role: Role,
-        tail: &LogTail,
-        (Options { state, lags, .. }, is_first): (&Options, bool),
-        sessions: &[Arc<Session>],
-    ) -> Result<Self, Failure> {
-        let (name, directory) = match role {
-            Role::Copies => ("fix_copies", state.join("drop-copies")),
-            _ => ("fix", state.clone()),
-        };
-        fs::create_dir_all(&directory)?;
-        let (mut follower, saved) = if is_first {
-            checkpoint::resume(tail, &directory, sessions)?
-        } else {
-            (Follower::of_orders(day_since(tail.events(), Nanos::MAX)?), None)
-        };
-        let new = || ReportBuilder::new(role, sessions.to_vec(), tail.commands(), directory);
-        let mut reports = saved.unwrap_or_else(new);
-        if is_first {
-            reports.ledger.remove_leftovers();
+impl MarketState {
+    fn open(role: Role, tail: &LogTail, opening: Opening<'_>) -> Result<Self, Failure> {
+        let Opening { options, sessions, is_startup, .. } = opening;
+        let mut directory = options.state.clone();
+        let mut reader_name = "fix";
+        if role.is_drop_copy() {
+            directory.push("drop-copies");
+            reader_name = "fix_copies";
         }
-        if reports.sequence == 0 {
+        fs::create_dir_all(&directory)?;
+        let Resumed { mut follower, saved } = if is_startup {
+            checkpoint::resume(tail, &directory, &role, sessions)?
+        } else {
+            let follower = Follower::of_orders(day_since(tail.events(), Nanos::MAX)?);
+            Resumed { follower, saved: None }
+        };
+        let mut reports = ReportBuilder::new(Parts {
+            saved: saved.unwrap_or_else(|| SavedState::new(directory.clone())),
+            role,
+            sessions: sessions.to_vec(),
+            commands: tail.commands(),
+            spill_directory: directory,
+        });
+        if is_startup {
+            reports.saved.orders.ledger.remove_leftovers();
+        }
+        if reports.saved.log.sequence == 0 {
             go_back(&mut follower, &reports)?;
         }
         let log = follower.events();
-        let (last_day, replay_end) =
-            (log.last_day(Nanos::MAX).map_err(ViewError::from)?, log.committed());
-        reports.is_replaying = log.position() < replay_end;
-        reports.throttle_stopped();
-        let freshness = lags.reader(name);
+        let last_day = log.last_day(Nanos::MAX).map_err(ViewError::from)?;
+        let replay_end = log.committed();
+        reports.set_replaying(log.position() < replay_end);
+        let freshness = options.lags.reader(reader_name);
         Ok(Self { follower, reports, freshness, last_day, replay_end, defers_resends: false })
     }
 
     /// Reads the log to its end. A venue's gateway stops after a second, so that its brokers can
     /// cancel while it reads the rest of the day.
-    fn replay(&mut self, books: &BookFollower, is_of_venue: bool) -> Result<(), ViewError> {
+    fn replay(&mut self, books: &BookFollower, options: &Options) -> Result<(), ViewError> {
+        let is_of_venue = options.host.is_some();
         let began = Instant::now();
-        while self.follow(books)? {
-            let can_serve = self.reports.role == Role::Copies || self.has_last_day();
+        while self.apply_batch(books)? {
+            let can_serve = self.reports.role.is_drop_copy() || self.has_last_day();
             if is_of_venue && can_serve && began.elapsed() > READER_LAG.duration() {
                 break;
             }
         }
         // Events that were retired before the start are no gap here: `recovery` reports them.
-        self.reports.has_gap = false;
+        self.reports.take_gap();
         self.defers_resends = self.is_replaying();
         Ok(())
     }
 }
 
-/// Only the first followers, those of the start, have checkpoints. Each needs a tail of its own.
-pub(crate) fn open(
-    mut tails: [LogTail; 2],
-    terms @ (options, is_first): (&Options, bool),
-    cursor_file: &Arc<CursorFile>,
-    sessions: &[Arc<Session>],
-) -> Result<Followers, Failure> {
+/// Opens the followers and replays the log. Each follower needs a tail of its own.
+pub(crate) fn open(mut tails: [LogTail; 2], opening: Opening<'_>) -> Result<Followers, Failure> {
+    let Opening { options, cursor_file, sessions, is_startup } = opening;
     for tail in &mut tails {
         tail.first_state();
     }
-    let ([tail, second], lags) = (tails, &options.lags);
-    let candles = is_first.then(|| options.state.join("candles"));
-    let books = Arc::new(BookFollower::new(tail.events(), candles, lags.reader("fix_books")));
+    let [tail, drop_copy_tail] = tails;
+    let candles = is_startup.then(|| options.state.join("candles"));
+    let books = BookFollower::new(tail.events(), candles, options.lags.reader("fix_books"));
+    let books = Arc::new(books);
     let served = || sessions.iter().filter(|session| !session.stands_by());
+    // Before the replay, which moves the last reported event.
     let new: Vec<_> = served().filter(|session| session.last_reported().is_none()).collect();
-    Ports(sessions).read(tail.events())?;
-    // First, because its checkpoint may know more drop copies.
-    let has_copies = sessions.iter().any(|session| session.access.may_be_drop_copy());
-    let mut copies =
-        has_copies.then(|| State::open(Role::Copies, &tail, terms, sessions)).transpose()?;
-    let mut orders = State::open(Role::Orders, &tail, terms, sessions)?;
+    PortKinds(sessions).read(tail.events())?;
+
+    // The drop copies are opened first, because their checkpoint may know the kinds of more ports.
+    let mut drop_copy = None;
+    if sessions.iter().any(|session| session.access.may_be_drop_copy()) {
+        drop_copy = Some(MarketState::open(Role::drop_copy(), &tail, opening)?);
+    }
+    let mut order_entry = MarketState::open(Role::order_entry(), &tail, opening)?;
     for session in sessions {
-        session.session_state().outbox.remove_unused_file();
+        session.lock_state().outbox.remove_unused_file();
     }
-    orders.replay(&books, options.host.is_some())?;
-    if let Some(copies) = &mut copies {
-        copies.reports.details = Arc::clone(&orders.reports.details);
-        copies.replay(&books, options.host.is_some())?;
+
+    order_entry.replay(&books, options)?;
+    if let Some(drop_copy) = &mut drop_copy {
+        drop_copy.reports.share_details_of(&order_entry.reports);
+        drop_copy.replay(&books, options)?;
     }
-    let (reports, day) = (&orders.reports, orders.day_start());
-    cursor_file.cover(reports.sequence, || cursor_of(orders.place()))?;
+    let last_event = order_entry.reports.saved.log.sequence;
+    cursor_file.cover(last_event, || order_entry.read_position().cursor())?;
     for session in new {
-        let is_lost = !session.had_journal && reports.has_lost_journal(session);
-        session.begin_at((reports.sequence, day), reports.port(session), is_lost)?;
+        let reports = &order_entry.reports;
+        session.begin_reports(FirstReports {
+            last_event,
+            day_start: order_entry.day_start(),
+            is_drop_copy: reports.orders_of(session).port.is_some_and(Port::is_drop_copy),
+            is_journal_lost: !session.had_journal && reports.has_lost_journal(session),
+        })?;
     }
     served().try_for_each(|session| session.recall_answers())?;
-    let follower = |state: State, mut tail: LogTail, ahead| {
-        state.freshness.note_log(tail.state());
+
+    let follower = |market: MarketState, mut tail: LogTail, order_entry| {
+        market.freshness.note_log(tail.state());
         Arc::new(LogFollower {
-            freshness: Arc::clone(&state.freshness),
-            state: Mutex::new(state),
+            freshness: Arc::clone(&market.freshness),
+            market: Mutex::new(market),
             priority: Priority::default(),
             tail: Mutex::new(tail),
             stalled_since: Mutex::new(None),
             cursor_file: Arc::clone(cursor_file),
             sessions: sessions.to_vec(),
             books: Arc::clone(&books),
-            lags: lags.clone(),
+            lags: options.lags.clone(),
             access: Arc::clone(&options.access),
             thread: OnceLock::new(),
-            ahead,
-            trailing: OnceLock::new(),
+            order_entry,
+            drop_copy_thread: OnceLock::new(),
         })
     };
-    let orders = follower(orders, tail, None);
-    let copies = copies.map(|state| follower(state, second, Some(Arc::clone(&orders))));
-    Ok(Followers { orders, copies })
+    let order_entry = follower(order_entry, tail, None);
+    let drop_copy =
+        drop_copy.map(|market| follower(market, drop_copy_tail, Some(Arc::clone(&order_entry))));
+    Ok(Followers { order_entry, drop_copy })
 }

@@ -163,7 +163,7 @@ impl Subscription {
                 books.len() - 1
             });
         }
-        let state = session.log_follower().read();
+        let state = session.log_follower().lock();
         for book in &mut books {
             book.instrument = state.view().find(book.symbol).ok_or(UNKNOWN)?.id();
         }

@@ -15,7 +15,7 @@ const INSTRUMENTS_MAX: usize = 500;
 
 /// Answers a `SecurityListRequest`.
 pub(super) fn security_list(session: &Session, message: &RawMessage<'_>) -> Vec<OutboundMessage> {
-    let state = session.log_follower().read();
+    let state = session.log_follower().lock();
     let id = text(message, 320).unwrap_or_default();
     let wanted = text(message, 55).map(Symbol::new);
     let is_wanted = |instrument: &&Instrument| {

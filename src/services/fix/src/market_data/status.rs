@@ -13,7 +13,7 @@ use rialto_protocol::types::{InstrumentId, Nanos, Phase, Symbol};
 use super::{FELL_BEHIND, await_reader, renamed, ticks};
 use crate::connection::Connection;
 use crate::fields::{self, text};
-use crate::log_follower::State;
+use crate::log_follower::MarketState;
 use crate::report::{BusinessReject, Echo};
 use crate::session::Session;
 use crate::settings::Version;
@@ -60,7 +60,7 @@ pub(super) async fn respond(session: &Session, connection: &Connection, message:
         return;
     }
     let (log_follower, connection) = (Arc::clone(session.log_follower()), connection.clone());
-    let mut published = request.status(log_follower.read().view());
+    let mut published = request.status(log_follower.lock().view());
     if connection.send(request.encode(&published)).await.is_err() || !subscribes {
         return;
     }
@@ -73,9 +73,10 @@ pub(super) async fn respond(session: &Session, connection: &Connection, message:
                 let _closed = connection.send(end).await;
                 return;
             }
-            let whole =
-                |state: &State| (!state.view().is_starting()).then(|| request.status(state.view()));
-            let Some(now) = Some(&*log_follower.read()).and_then(whole) else { continue };
+            let whole = |state: &MarketState| {
+                (!state.view().is_starting()).then(|| request.status(state.view()))
+            };
+            let Some(now) = Some(&*log_follower.lock()).and_then(whole) else { continue };
             if now != published {
                 connection.let_reports_pass().await;
                 if connection.send(request.encode(&now)).await.is_err() {

@@ -7,10 +7,12 @@ use std::borrow::Cow;
 use crate::fields::value_of;
 use crate::rules::FIX42_TAG_MAX;
 use crate::settings::Version;
+use crate::tag;
 use crate::wire::{OutboundMessage, SOH};
 
 /// The tags with a time of day, which the gateway writes with microseconds.
-const TIMES: [u32; 4] = [60, 273, 341, 779];
+const TIMES: [u32; 4] =
+    [tag::TRANSACT_TIME, tag::MD_ENTRY_TIME, tag::TRAD_SES_START_TIME, tag::LAST_UPDATE_TIME];
 
 pub(super) fn translate(
     message: &OutboundMessage,
@@ -29,7 +31,7 @@ pub(super) fn translate(
         let point = value.find('.').filter(|_| TIMES.contains(&tag));
         let value = point.and_then(|point| value.get(..=point + 3)).unwrap_or(value);
         if version == Version::Fix42 {
-            push_fix42(&mut translated, (tag, value), message);
+            push_fix42(&mut translated, tag, value, message);
         } else {
             translated.push_str(tag, value);
         }
@@ -38,45 +40,45 @@ pub(super) fn translate(
 }
 
 /// Appends what FIX 4.2 has for a field of `whole`, if anything.
-fn push_fix42(message: &mut OutboundMessage, (tag, value): (u32, &str), whole: &OutboundMessage) {
+fn push_fix42(message: &mut OutboundMessage, tag: u32, value: &str, whole: &OutboundMessage) {
     let other =
         |tag| value_of(whole.body(), tag).and_then(|it| str::from_utf8(it).ok()).unwrap_or("");
     let exceeds = |most: u32| value.parse().is_ok_and(|number: u32| number > most);
     let value = match (tag, value) {
-        (150, _) => {
-            let fill = || if other(151) == "0" { "2" } else { "1" };
+        (tag::EXEC_TYPE, _) => {
+            let fill = || if other(tag::LEAVES_QTY) == "0" { "2" } else { "1" };
             let (transaction, kind) = match value {
                 "F" => ("0", fill()),
                 "H" => ("1", fill()),
                 "G" => ("2", fill()),
-                "I" => ("3", other(39)),
+                "I" => ("3", other(tag::ORD_STATUS)),
                 _ => ("0", value),
             };
-            message.push_str(20, transaction);
+            message.push_str(tag::EXEC_TRANS_TYPE, transaction);
             kind
         }
         // The status "replaced" takes precedence over "new" alone.
-        (39, "0") if other(150) == "5" => "5",
+        (tag::ORD_STATUS, "0") if other(tag::EXEC_TYPE) == "5" => "5",
         // On close is an order type.
-        (40, "1") if other(59) == "7" => "5",
-        (40, "2") if other(59) == "7" => "B",
-        (59, "7") => "0",
+        (tag::ORD_TYPE, "1") if other(tag::TIME_IN_FORCE) == "7" => "5",
+        (tag::ORD_TYPE, "2") if other(tag::TIME_IN_FORCE) == "7" => "B",
+        (tag::TIME_IN_FORCE, "7") => "0",
         // "Broker option" stands for the reasons that came later.
-        (102, _) if exceeds(3) => "2",
-        (103, _) if exceeds(8) => "0",
-        (378, _) if exceeds(5) => "4",
-        (373, _) if exceeds(11) => return,
+        (tag::CXL_REJ_REASON, _) if exceeds(3) => "2",
+        (tag::ORD_REJ_REASON, _) if exceeds(8) => "0",
+        (tag::EXEC_RESTATEMENT_REASON, _) if exceeds(5) => "4",
+        (tag::SESSION_REJECT_REASON, _) if exceeds(11) => return,
         // A security's "pre-open" becomes "price indication", a session's "unknown" "closed".
-        (326, "21") => "5",
-        (340, "0") => "3",
-        (58, _) if whole.kind().as_str() == "f" => return,
+        (tag::SECURITY_TRADING_STATUS, "21") => "5",
+        (tag::TRAD_SES_STATUS, "0") => "3",
+        (tag::TEXT, _) if whole.kind().as_str() == "f" => return,
         // The first party of a drop copy is the port.
-        (453, _) => {
-            message.push_str(76, other(448));
+        (tag::NO_PARTY_IDS, _) => {
+            message.push_str(tag::EXEC_BROKER, other(tag::PARTY_ID));
             return;
         }
-        // A Logon has tag 789 only if the broker's had it.
-        (..=FIX42_TAG_MAX | 789, _) => value,
+        // A Logon has it only if the broker's had it.
+        (..=FIX42_TAG_MAX | tag::NEXT_EXPECTED_MSG_SEQ_NUM, _) => value,
         _ => return,
     };
     message.push_str(tag, value);

@@ -7,9 +7,10 @@ use ironfix_core::message::{MsgType, RawMessage};
 
 use super::checks::{self, number};
 use super::output::Output;
-use super::{Gap, Identity, Now, Phase, Protocol, Store};
+use super::{Gap, Now, Phase, Protocol, SessionIdentity, Store};
 use crate::fields::{flag, text};
 use crate::settings::Version;
+use crate::tag;
 use crate::wire::{Inbound, OutboundMessage};
 
 /// The longest heartbeat interval, in seconds. A lost connection keeps its broker from logging on
@@ -31,7 +32,7 @@ pub(crate) struct Start<'a> {
     pub(crate) refusal: Option<&'a str>,
 }
 
-impl Identity {
+impl SessionIdentity {
     /// Checks the first message of a connection, except its password. A failure gets no answer,
     /// because the sender is unknown.
     pub(crate) fn check_logon(&self, logon: &Inbound<'_>, now: Now) -> Result<(), String> {
@@ -39,7 +40,8 @@ impl Identity {
         if *message.msg_type() != MsgType::Logon {
             return Err("the first message is not a Logon".to_owned());
         }
-        let (given, own) = (text(message, 8).unwrap_or_default(), self.version.begin_string());
+        let given = text(message, tag::BEGIN_STRING).unwrap_or_default();
+        let own = self.version.begin_string();
         if given != own {
             return Err(format!(
                 "BeginString(8) must be {own}, the session's version, not {given:?}"
@@ -57,7 +59,7 @@ impl Protocol {
     /// Begins a connection whose Logon is authenticated. If the Logon is refused, the output has a
     /// Logout with the reason, and the connection is closed.
     pub(crate) fn accept(
-        identity: Identity,
+        identity: SessionIdentity,
         logon: &RawMessage<'_>,
         start: Start<'_>,
         store: &impl Store,
@@ -73,18 +75,21 @@ impl Protocol {
             test_request: None,
             gap: None,
             resends: VecDeque::new(),
-            unplaced: store.awaits_place().then_some(now.instant),
+            awaiting_position: store.awaits_position().then_some(now.instant),
             probe: None,
             probed: now.instant,
         };
         let answered = if let Some(refusal) = start.refusal {
             Err(refusal.to_owned())
-        } else if start.is_reset_owed && start.next_out == 1 && number(logon, 34) == Some(1) {
+        } else if start.is_reset_owed
+            && start.next_out == 1
+            && number(logon, tag::MSG_SEQ_NUM) == Some(1)
+        {
             // Neither side has a number to continue, so the flag is not needed.
             let reset =
                 store.reset().map_err(|_| "the gateway cannot write its journal".to_owned());
             reset.and_then(|()| protocol.answer_logon(logon, store, now))
-        } else if start.is_reset_owed && !flag(logon, 141) {
+        } else if start.is_reset_owed && !flag(logon, tag::RESET_SEQ_NUM_FLAG) {
             Err("the gateway cannot continue the sequence numbers: log on with ResetSeqNumFlag(141)"
                 .to_owned())
         } else {
@@ -109,8 +114,9 @@ impl Protocol {
         now: Now,
     ) -> Result<(), String> {
         let seconds = heartbeat_seconds(logon, self.identity.version)?;
-        let given = number(logon, 34).ok_or("MsgSeqNum(34) is not a number")?;
-        let (is_reset, has_next_expected) = (flag(logon, 141), logon.get_field(789).is_some());
+        let given = number(logon, tag::MSG_SEQ_NUM).ok_or("MsgSeqNum(34) is not a number")?;
+        let is_reset = flag(logon, tag::RESET_SEQ_NUM_FLAG);
+        let has_next_expected = logon.get_field(tag::NEXT_EXPECTED_MSG_SEQ_NUM).is_some();
         let mut missed = None;
         if is_reset {
             if given != 1 {
@@ -120,59 +126,71 @@ impl Protocol {
                 self.fail(&error);
                 return Ok(());
             }
-            (self.next_in, self.output.next, self.gap) = (1, 1, None);
-            (self.unplaced, self.probe) = (None, None);
-            self.resends.clear();
+            self.reset_sequences();
         } else if given < self.next_in {
             return Err(self.too_low(given));
         } else if has_next_expected {
             let next = self.output.next;
-            let expected = number(logon, 789).filter(|expected| (1..=next).contains(expected));
+            let expected = number(logon, tag::NEXT_EXPECTED_MSG_SEQ_NUM)
+                .filter(|expected| (1..=next).contains(expected));
             let expected = expected.ok_or_else(|| {
                 format!("NextExpectedMsgSeqNum(789) must be from 1 to {next}, the next number")
             })?;
             // The gap fill also covers the answer, which the broker sees as too high.
             missed = (expected < next).then_some(expected..next + 1);
-            self.place(expected, store);
+            self.set_position(expected, store);
         }
         self.heartbeat = Duration::from_secs(seconds);
-        self.next_in += u64::from(given == self.next_in && self.unplaced.is_none());
+        if self.awaiting_position.is_none() {
+            self.consume_if_next(given);
+        }
 
         let mut answer = OutboundMessage::new(MsgType::Logon);
-        answer.push_uint(98, 0).push_uint(108, seconds);
+        answer.push_uint(tag::ENCRYPT_METHOD, 0).push_uint(tag::HEART_BT_INT, seconds);
         if is_reset {
-            answer.push_bool(141, true);
+            answer.push_bool(tag::RESET_SEQ_NUM_FLAG, true);
         }
         if has_next_expected {
-            answer.push_uint(789, self.next_in);
+            answer.push_uint(tag::NEXT_EXPECTED_MSG_SEQ_NUM, self.next_in);
         }
         if self.identity.version == Version::Fix50Sp2 {
-            answer.push_uint(1137, 9);
+            answer.push_uint(tag::DEFAULT_APPL_VER_ID, 9);
         }
-        self.send(&answer, 0, now);
+        self.send(&answer, now);
         if given >= self.next_in {
             // A broker that uses tag 789 resends unasked, and a takeover asks later.
-            self.gap = (has_next_expected || self.unplaced.is_some()).then(|| Gap::new(now));
+            self.gap =
+                (has_next_expected || self.awaiting_position.is_some()).then(|| Gap::new(now));
             self.hold(given, None, now);
         }
         self.resends.extend(missed);
         self.resend(store, now);
         Ok(())
     }
+
+    /// Begins both sequences at 1.
+    fn reset_sequences(&mut self) {
+        self.next_in = 1;
+        self.output.next = 1;
+        self.gap = None;
+        self.awaiting_position = None;
+        self.probe = None;
+        self.resends.clear();
+    }
 }
 
 /// Checks the terms of a Logon, and returns the heartbeat interval.
 fn heartbeat_seconds(logon: &RawMessage<'_>, version: Version) -> Result<u64, &'static str> {
-    if logon.get_field(925).is_some() {
+    if logon.get_field(tag::NEW_PASSWORD).is_some() {
         return Err("NewPassword(925) is not supported: the exchange's operator replaces secrets");
     }
-    if text(logon, 98) != Some("0") {
+    if text(logon, tag::ENCRYPT_METHOD) != Some("0") {
         return Err("EncryptMethod(98) must be 0");
     }
-    if version == Version::Fix50Sp2 && text(logon, 1137) != Some("9") {
+    if version == Version::Fix50Sp2 && text(logon, tag::DEFAULT_APPL_VER_ID) != Some("9") {
         return Err("DefaultApplVerID(1137) must be 9, FIX 5.0 SP2");
     }
-    match number(logon, 108) {
+    match number(logon, tag::HEART_BT_INT) {
         Some(seconds @ 1..=HEARTBEAT_SECONDS_MAX) => Ok(seconds),
         Some(..=ASKED_SECONDS_MAX) => Ok(HEARTBEAT_SECONDS_MAX),
         _ => Err("HeartBtInt(108) must be from 1 to 300 seconds"),

@@ -26,6 +26,7 @@ pub(crate) use self::output::{Numbered, is_resent};
 use self::output::{Output, push_reversed};
 use crate::fields::{flag, text};
 use crate::settings::Version;
+use crate::tag;
 use crate::wire::{Inbound, OutboundMessage, RejectReason};
 
 /// How long a Logout waits for the broker's reply.
@@ -47,6 +48,13 @@ const OUTPUT_BYTES_HIGH: usize = 256 << 10;
 const OUTPUT_BYTES_MAX: usize = 1 << 20;
 const RESENDS_MAX: usize = 16;
 
+/// The pairs of header fields by which a third party routes a message, and its `Reject` back.
+const ROUTING_TAGS: [(u32, u32); 3] = [
+    (tag::ON_BEHALF_OF_COMP_ID, tag::DELIVER_TO_COMP_ID),
+    (tag::ON_BEHALF_OF_SUB_ID, tag::DELIVER_TO_SUB_ID),
+    (tag::ON_BEHALF_OF_LOCATION_ID, tag::DELIVER_TO_LOCATION_ID),
+];
+
 /// A moment by both clocks.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Now {
@@ -54,9 +62,15 @@ pub(crate) struct Now {
     pub(crate) time: Nanos,
 }
 
+impl Now {
+    fn since(self, earlier: Instant) -> Duration {
+        self.instant.saturating_duration_since(earlier)
+    }
+}
+
 /// The two parties of a session, and its version of FIX.
 #[derive(Clone, Debug)]
-pub(crate) struct Identity {
+pub(crate) struct SessionIdentity {
     pub(crate) version: Version,
     /// Whether times have milliseconds instead of microseconds.
     pub(crate) milliseconds: bool,
@@ -66,14 +80,31 @@ pub(crate) struct Identity {
     pub(crate) broker: String,
 }
 
+/// An outbound message from the journal.
+#[derive(Debug)]
+pub(crate) struct StoredMessage {
+    /// The `MsgSeqNum`.
+    pub(crate) number: u64,
+    pub(crate) frame: Vec<u8>,
+}
+
+/// What is left to do for an inbound message.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Received {
+    /// Nothing: the session layer has answered, held or ignored it.
+    Handled,
+    /// It is an application message with the expected number and a valid header.
+    ForApplication,
+}
+
 /// A session's journal. An operation that fails changes nothing.
 pub(crate) trait Store {
-    /// Stores outbound messages, whose places are in `bytes`.
+    /// Stores outbound messages, whose ranges are in `bytes`.
     fn append(&self, bytes: &[u8], messages: &[Numbered]) -> io::Result<()>;
 
-    /// The first stored messages with these numbers that are [resent](is_resent), each with its
-    /// number. It stops after the message that reaches `bytes_max`.
-    fn read(&self, numbers: Range<u64>, bytes_max: usize) -> io::Result<Vec<(u64, Vec<u8>)>>;
+    /// The first stored messages with these numbers that are [resent](is_resent). It stops after
+    /// the message that reaches `bytes_max`.
+    fn read(&self, numbers: Range<u64>, bytes_max: usize) -> io::Result<Vec<StoredMessage>>;
 
     /// Removes all messages, and begins both sequences at 1.
     fn reset(&self) -> io::Result<()>;
@@ -84,12 +115,12 @@ pub(crate) trait Store {
     }
 
     /// Whether the session is being taken over, and it is unknown which messages the broker has.
-    fn awaits_place(&self) -> bool {
+    fn awaits_position(&self) -> bool {
         false
     }
 
     /// The broker lacks this message first. Returns the next inbound `MsgSeqNum`.
-    fn place(&self, _expected: u64) -> io::Result<u64> {
+    fn set_position(&self, _expected: u64) -> io::Result<u64> {
         Err(io::ErrorKind::Unsupported.into())
     }
 
@@ -104,7 +135,7 @@ pub(crate) trait Store {
 
 #[derive(Debug)]
 pub(crate) struct Protocol {
-    identity: Identity,
+    identity: SessionIdentity,
     phase: Phase,
     heartbeat: Duration,
     /// The next inbound `MsgSeqNum`.
@@ -116,7 +147,7 @@ pub(crate) struct Protocol {
     /// The numbers that are still to be resent.
     resends: VecDeque<Range<u64>>,
     /// Since when a takeover waits for the broker's `ResendRequest`.
-    unplaced: Option<Instant>,
+    awaiting_position: Option<Instant>,
     /// The `TestReqID` of the unanswered probe.
     probe: Option<u64>,
     /// When a probe was last considered.
@@ -128,9 +159,15 @@ pub(crate) struct Protocol {
 enum Phase {
     Active,
     /// The gateway has sent a last probe, whose answer a Logout with this text will follow.
-    Leaving(Instant, String),
+    Leaving {
+        since: Instant,
+        why: String,
+    },
     /// The gateway has sent a Logout with this text, and waits for the reply.
-    LoggingOut(Instant, String),
+    LoggingOut {
+        since: Instant,
+        why: String,
+    },
     /// Ended for this reason. The output may still have bytes.
     Closed(String),
 }
@@ -160,119 +197,173 @@ impl Gap {
 }
 
 impl Protocol {
-    /// Handles a message from the connection. Returns whether the application must handle it. The
-    /// caller then takes the messages of [`Protocol::next_held`].
-    pub(crate) fn receive(&mut self, inbound: &Inbound<'_>, store: &impl Store, now: Now) -> bool {
+    /// Handles a message from the connection. The caller then takes the messages of
+    /// [`Protocol::next_held`].
+    pub(crate) fn receive(
+        &mut self,
+        inbound: &Inbound<'_>,
+        store: &impl Store,
+        now: Now,
+    ) -> Received {
         let message = &inbound.message;
-        let (kind, given) = (message.msg_type(), number(message, 34));
-        (self.last_received, self.test_request) = (now.instant, None);
+        self.note_life(now);
         self.check_probe(message, store, now);
         if !self.is_active() {
-            // Requests stay unprocessed, so the next logon asks for them again.
-            let is_skipped = matches!(kind, MsgType::Heartbeat | MsgType::Logout);
-            self.next_in += u64::from(is_skipped && given == Some(self.next_in));
-            if *kind == MsgType::Logout {
-                self.close("");
-            }
-            return false;
+            self.receive_while_ending(message);
+            return Received::Handled;
         }
-        let begin_string = self.identity.version.begin_string();
-        if text(message, 8) != Some(begin_string) {
-            self.log_out(&format!("BeginString(8) must be {begin_string}"), now);
-            return false;
-        }
-        let Some(given) = given else {
-            self.log_out("MsgSeqNum(34) is missing or not a number", now);
-            return false;
-        };
-        if let Err(reason) = checks::origin(message, &self.identity, now) {
-            self.next_in += u64::from(given == self.next_in);
-            self.reject(message, &reason, now);
-            self.log_out(&reason.text, now);
-            return false;
-        }
-        match kind {
-            MsgType::Logout => {
-                self.next_in += u64::from(given == self.next_in);
-                if self.unplaced.is_none() {
-                    self.send(&OutboundMessage::new(MsgType::Logout), 0, now);
-                }
-                self.close("the broker logged out");
-            }
-            MsgType::Logon if flag(message, 141) && !flag(message, 43) => {
+        let Some(given) = self.check_header(message, now) else { return Received::Handled };
+        // The first arms come before the check of the number, which does not count for them.
+        match message.msg_type() {
+            MsgType::Logout => self.on_logout(given, now),
+            MsgType::Logon
+                if flag(message, tag::RESET_SEQ_NUM_FLAG) && !flag(message, tag::POSS_DUP_FLAG) =>
+            {
                 let checked = self.identity.check_logon(inbound, now);
                 if let Err(why) = checked.and_then(|()| self.answer_logon(message, store, now)) {
                     self.log_out(&why, now);
                 }
             }
-            _ if self.unplaced.is_some() && given >= self.next_in => {
-                self.receive_unplaced(inbound, given, store, now);
+            _ if self.awaiting_position.is_some() && given >= self.next_in => {
+                self.receive_without_position(inbound, given, store, now);
             }
-            // In reset mode, the message's own number does not count.
-            MsgType::SequenceReset if !flag(message, 123) => {
+            MsgType::SequenceReset if !flag(message, tag::GAP_FILL_FLAG) => {
                 let checked = checks::form(inbound, self.identity.version);
-                if let Err(reason) = checked.and_then(|()| self.skip(message, now)) {
+                if let Err(reason) = checked.and_then(|()| self.on_sequence_reset(message, now)) {
                     self.reject(message, &reason, now);
                 }
             }
             _ if given == self.next_in => return self.receive_next(inbound, store, now),
-            _ if given < self.next_in && !flag(message, 43) => {
-                self.log_out(&self.too_low(given), now);
-            }
-            _ if given < self.next_in => {
-                if let Err(reason) = checks::duplicate(message) {
-                    self.reject(message, &reason, now);
-                }
-            }
-            // If both sides have a gap, neither may wait for the other.
-            MsgType::ResendRequest
-                if checks::form(inbound, self.identity.version).is_ok()
-                    && self.on_resend_request(message, store, now).is_ok() =>
-            {
-                self.hold(given, None, now);
-            }
-            _ => self.hold(given, Some(message.buffer()), now),
+            _ if given < self.next_in => self.receive_too_low(message, given, now),
+            _ => self.receive_too_high(inbound, given, store, now),
         }
-        false
+        Received::Handled
     }
 
-    /// Handles the message with the expected number. Returns whether the application must handle
-    /// it.
+    /// The broker counts as alive, so no `TestRequest` is outstanding.
+    const fn note_life(&mut self, now: Now) {
+        self.last_received = now.instant;
+        self.test_request = None;
+    }
+
+    /// Uses up an inbound `MsgSeqNum` if it is the expected one.
+    const fn consume_if_next(&mut self, given: u64) {
+        if given == self.next_in {
+            self.next_in += 1;
+        }
+    }
+
+    /// After the gateway's Logout, requests stay unprocessed, so the next logon asks for them.
+    fn receive_while_ending(&mut self, message: &RawMessage<'_>) {
+        let msg_type = message.msg_type();
+        if matches!(msg_type, MsgType::Heartbeat | MsgType::Logout)
+            && let Some(given) = number(message, tag::MSG_SEQ_NUM)
+        {
+            self.consume_if_next(given);
+        }
+        if *msg_type == MsgType::Logout {
+            self.close("");
+        }
+    }
+
+    /// Returns the `MsgSeqNum`, or logs the broker out for a fault that ends the session.
+    fn check_header(&mut self, message: &RawMessage<'_>, now: Now) -> Option<u64> {
+        let begin_string = self.identity.version.begin_string();
+        if text(message, tag::BEGIN_STRING) != Some(begin_string) {
+            self.log_out(&format!("BeginString(8) must be {begin_string}"), now);
+            return None;
+        }
+        let Some(given) = number(message, tag::MSG_SEQ_NUM) else {
+            self.log_out("MsgSeqNum(34) is missing or not a number", now);
+            return None;
+        };
+        if let Err(reason) = checks::origin(message, &self.identity, now) {
+            self.consume_if_next(given);
+            self.reject(message, &reason, now);
+            self.log_out(&reason.text, now);
+            return None;
+        }
+        Some(given)
+    }
+
+    fn on_logout(&mut self, given: u64, now: Now) {
+        self.consume_if_next(given);
+        // A broker that may have a gap gets no Logout: see `position`.
+        if self.awaiting_position.is_none() {
+            self.send(&OutboundMessage::new(MsgType::Logout), now);
+        }
+        self.close("the broker logged out");
+    }
+
+    /// A number that was used is ignored in a possible duplicate, and otherwise ends the session.
+    fn receive_too_low(&mut self, message: &RawMessage<'_>, given: u64, now: Now) {
+        if !flag(message, tag::POSS_DUP_FLAG) {
+            self.log_out(&self.too_low(given), now);
+        } else if let Err(reason) = checks::duplicate(message) {
+            self.reject(message, &reason, now);
+        }
+    }
+
+    /// A message above a gap waits. A `ResendRequest` does not: if both sides have a gap, neither
+    /// may wait for the other.
+    fn receive_too_high(
+        &mut self,
+        inbound: &Inbound<'_>,
+        given: u64,
+        store: &impl Store,
+        now: Now,
+    ) {
+        let message = &inbound.message;
+        let is_handled = *message.msg_type() == MsgType::ResendRequest
+            && checks::form(inbound, self.identity.version).is_ok()
+            && self.on_resend_request(message, store, now).is_ok();
+        self.hold(given, (!is_handled).then(|| message.buffer()), now);
+    }
+
+    /// Handles the message with the expected number.
     pub(crate) fn receive_next(
         &mut self,
         inbound: &Inbound<'_>,
         store: &impl Store,
         now: Now,
-    ) -> bool {
+    ) -> Received {
         if !self.is_active() {
-            return false;
+            return Received::Handled;
         }
         let message = &inbound.message;
         self.advance(self.next_in + 1, now);
-        let checked = checks::form(inbound, self.identity.version);
+        if let Err(reason) = checks::form(inbound, self.identity.version) {
+            self.reject(message, &reason, now);
+            return Received::Handled;
+        }
         let handled = match message.msg_type() {
-            _ if checked.is_err() => checked,
             MsgType::Heartbeat | MsgType::Reject => Ok(()),
             MsgType::TestRequest => {
                 let mut heartbeat = OutboundMessage::new(MsgType::Heartbeat);
-                self.send(heartbeat.push_str(112, text(message, 112).unwrap_or_default()), 0, now);
+                heartbeat.push_str(
+                    tag::TEST_REQ_ID,
+                    text(message, tag::TEST_REQ_ID).unwrap_or_default(),
+                );
+                self.send(&heartbeat, now);
                 Ok(())
             }
             MsgType::ResendRequest => self.on_resend_request(message, store, now),
-            MsgType::SequenceReset => self.skip(message, now),
-            MsgType::Logon if flag(message, 43) => Ok(()),
-            MsgType::Logon => Err(RejectReason::new(99, "the session is already logged on")),
-            _ => return true,
+            MsgType::SequenceReset => self.on_sequence_reset(message, now),
+            MsgType::Logon if flag(message, tag::POSS_DUP_FLAG) => Ok(()),
+            MsgType::Logon => {
+                Err(RejectReason::new(RejectReason::OTHER, "the session is already logged on"))
+            }
+            _ => return Received::ForApplication,
         };
         if let Err(reason) = handled {
             self.reject(message, &reason, now);
         }
-        false
+        Received::Handled
     }
 
     /// The message that waited above a gap and is now next, for [`Protocol::receive_next`].
     pub(crate) fn next_held(&mut self) -> Option<Vec<u8>> {
-        while self.is_active() && self.unplaced.is_none() {
+        while self.is_active() && self.awaiting_position.is_none() {
             let gap = self.gap.as_mut()?;
             let Some(first) = gap.held.first_entry().filter(|first| *first.key() <= self.next_in)
             else {
@@ -306,22 +397,37 @@ impl Protocol {
 
     fn request_resend(&mut self, now: Now) {
         let mut request = OutboundMessage::new(MsgType::ResendRequest);
-        self.send(request.push_uint(7, self.next_in).push_uint(16, 0), 0, now);
+        self.send(
+            request.push_uint(tag::BEGIN_SEQ_NO, self.next_in).push_uint(tag::END_SEQ_NO, 0),
+            now,
+        );
     }
 
+    /// Progress of the inbound sequence gives the broker new time to fill a gap.
     fn advance(&mut self, next_in: u64, now: Now) {
+        assert!(next_in >= self.next_in, "only a Logon lowers the inbound number");
         self.next_in = next_in;
+        self.restart_gap_timer(now);
+    }
+
+    const fn restart_gap_timer(&mut self, now: Now) {
         if let Some(gap) = &mut self.gap {
-            (gap.since, gap.attempts) = (now.instant, 1);
+            gap.since = now.instant;
+            gap.attempts = 1;
         }
     }
 
-    /// Carries out a `SequenceReset`.
-    fn skip(&mut self, message: &RawMessage<'_>, now: Now) -> Result<(), RejectReason> {
-        let next = number(message, 36).filter(|next| *next >= self.next_in).ok_or_else(|| {
-            let text = format!("NewSeqNo(36) must be at least {}", self.next_in);
-            RejectReason::new(5, text).with_ref_tag(36)
-        })?;
+    fn on_sequence_reset(
+        &mut self,
+        message: &RawMessage<'_>,
+        now: Now,
+    ) -> Result<(), RejectReason> {
+        let next = number(message, tag::NEW_SEQ_NO)
+            .filter(|next| *next >= self.next_in)
+            .ok_or_else(|| {
+                let text = format!("NewSeqNo(36) must be at least {}", self.next_in);
+                RejectReason::new(RejectReason::VALUE_INCORRECT, text).with_ref_tag(tag::NEW_SEQ_NO)
+            })?;
         self.advance(next, now);
         Ok(())
     }
@@ -337,11 +443,13 @@ impl Protocol {
         now: Now,
     ) -> Result<(), RejectReason> {
         let next = self.output.next;
-        let end = number(message, 16).filter(|last| *last > 0).map_or(next, |last| last + 1);
-        let numbers = number(message, 7).unwrap_or(0)..end.min(next);
+        let end =
+            number(message, tag::END_SEQ_NO).filter(|last| *last > 0).map_or(next, |last| last + 1);
+        let numbers = number(message, tag::BEGIN_SEQ_NO).unwrap_or(0)..end.min(next);
         if numbers.start == 0 || numbers.is_empty() {
             let text = format!("BeginSeqNo(7) must be from 1 to EndSeqNo(16), and below {next}");
-            return Err(RejectReason::new(5, text).with_ref_tag(7));
+            return Err(RejectReason::new(RejectReason::VALUE_INCORRECT, text)
+                .with_ref_tag(tag::BEGIN_SEQ_NO));
         }
         self.resends.push_back(numbers);
         self.resend(store, now);
@@ -365,7 +473,7 @@ impl Protocol {
                 self.output.push_gap_fill(numbers, now);
                 continue;
             }
-            for (number, frame) in page {
+            for StoredMessage { number, frame } in page {
                 self.output.push_gap_fill(numbers.start..number, now);
                 if self.output.push_again(&frame, now).is_none() {
                     return self.on_unreadable(store, now);
@@ -391,22 +499,30 @@ impl Protocol {
     /// Answers a message with a session-level `Reject`.
     pub(crate) fn reject(&mut self, message: &RawMessage<'_>, reason: &RejectReason, now: Now) {
         let mut reject = OutboundMessage::new(MsgType::Reject);
-        reject.push_uint(45, number(message, 34).unwrap_or(0));
+        reject.push_uint(tag::REF_SEQ_NUM, number(message, tag::MSG_SEQ_NUM).unwrap_or(0));
         if let Some(tag) = reason.ref_tag {
-            reject.push_str(371, &tag.to_string());
+            reject.push_str(tag::REF_TAG_ID, &tag.to_string());
         }
-        reject.push_str(372, message.msg_type().as_str()).push_uint(373, reason.code.into());
-        reject.push_str(58, &reason.text);
+        reject
+            .push_str(tag::REF_MSG_TYPE, message.msg_type().as_str())
+            .push_uint(tag::SESSION_REJECT_REASON, reason.code.into());
+        reject.push_str(tag::TEXT, &reason.text);
         let mut routing = Vec::new();
-        push_reversed(&mut routing, message, &[(115, 128), (116, 129), (144, 145)]);
+        push_reversed(&mut routing, message, &ROUTING_TAGS);
         if !self.is_closed() {
             self.output.push(&reject, &routing, 0, now);
         }
     }
 
-    /// Sends a message. `event` is the event that it reports, or 0. One that is too long is
-    /// replaced by a notice of that, so that the messages after it still go out.
-    pub(crate) fn send(&mut self, message: &OutboundMessage, event: u64, now: Now) {
+    /// Sends a message that reports no event.
+    pub(crate) fn send(&mut self, message: &OutboundMessage, now: Now) {
+        self.send_report(message, None, now);
+    }
+
+    /// Sends a message, which may report an event. One that is too long is replaced by a notice of
+    /// that, so that the messages after it still go out.
+    pub(crate) fn send_report(&mut self, message: &OutboundMessage, event: Option<u64>, now: Now) {
+        let event = event.unwrap_or(0);
         if self.is_closed() {
             return;
         }
@@ -414,67 +530,84 @@ impl Protocol {
             return self.output.push(message, &[], event, now);
         }
         let mut reject = OutboundMessage::new(MsgType::BusinessMessageReject);
-        reject.push_str(372, message.kind().as_str()).push_uint(380, 0);
-        reject.push_str(58, "a message of this type was too long to be sent to you");
+        reject
+            .push_str(tag::REF_MSG_TYPE, message.kind().as_str())
+            .push_uint(tag::BUSINESS_REJECT_REASON, 0);
+        reject.push_str(tag::TEXT, "a message of this type was too long to be sent to you");
         self.output.push(&reject, &[], event, now);
     }
 
     /// Sends heartbeats, and acts on timeouts. Call it several times a second. `is_reading` is
     /// false while the caller applies backpressure: silence is then not the broker's fault.
     pub(crate) fn tick(&mut self, is_reading: bool, now: Now) {
-        let since = |instant: Instant| now.instant.saturating_duration_since(instant);
-        match self.phase {
-            Phase::Active => {}
-            Phase::Leaving(sent, _) | Phase::LoggingOut(sent, _)
-                if since(sent) >= LOGOUT_TIMEOUT =>
-            {
-                // A broker that has not answered the last probe is told the reason all the same.
-                if let Phase::Leaving(_, why) = &self.phase {
-                    let why = why.clone();
-                    self.send(OutboundMessage::new(MsgType::Logout).push_str(58, &why), 0, now);
-                }
-                return self.close("");
-            }
-            Phase::Leaving(..) | Phase::LoggingOut(..) | Phase::Closed(_) => return,
+        if !self.is_active() {
+            return self.check_logout_timeout(now);
         }
-        if let Some(logon) = self.unplaced {
-            if since(logon) >= RESEND_TIMEOUT {
+        if let Some(logon) = self.awaiting_position {
+            if now.since(logon) >= RESEND_TIMEOUT {
                 self.close("the broker has not requested the gap that the Logon showed");
             }
             return;
         }
         if !is_reading {
-            (self.last_received, self.test_request) = (now.instant, None);
-            self.advance(self.next_in, now);
+            self.note_life(now);
+            self.restart_gap_timer(now);
         }
+        self.check_heartbeats(now);
+        self.check_gap_timeout(now);
+    }
+
+    fn check_logout_timeout(&mut self, now: Now) {
+        match &self.phase {
+            Phase::Leaving { since, why } if now.since(*since) >= LOGOUT_TIMEOUT => {
+                // A broker that has not answered the last probe is told the reason all the same.
+                let mut logout = OutboundMessage::new(MsgType::Logout);
+                logout.push_str(tag::TEXT, why);
+                self.send(&logout, now);
+                self.close("");
+            }
+            Phase::LoggingOut { since, .. } if now.since(*since) >= LOGOUT_TIMEOUT => {
+                self.close("")
+            }
+            _ => {}
+        }
+    }
+
+    fn check_heartbeats(&mut self, now: Now) {
         // The allowance for transmission is a fifth of the interval, and at least a second.
         let silence_limit = self.heartbeat + (self.heartbeat / 5).max(Duration::from_secs(1));
         if let Some(sent) = self.test_request {
-            if since(sent) >= silence_limit {
+            if now.since(sent) >= silence_limit {
                 self.close("no answer to a TestRequest");
             }
-        } else if since(self.last_received) >= silence_limit {
+        } else if now.since(self.last_received) >= silence_limit {
             let mut request = OutboundMessage::new(MsgType::TestRequest);
-            self.send(request.push_uint(112, self.output.next), 0, now);
+            self.send(request.push_uint(tag::TEST_REQ_ID, self.output.next), now);
             self.test_request = Some(now.instant);
-        } else if since(self.output.last_sent) >= self.heartbeat {
-            self.send(&OutboundMessage::new(MsgType::Heartbeat), 0, now);
+        } else if now.since(self.output.last_sent) >= self.heartbeat {
+            self.send(&OutboundMessage::new(MsgType::Heartbeat), now);
         }
-        if let Some(gap) = self.gap.as_mut().filter(|gap| since(gap.since) >= RESEND_TIMEOUT) {
-            (gap.since, gap.attempts) = (now.instant, gap.attempts + 1);
-            if gap.attempts > RESEND_ATTEMPTS_MAX {
-                self.log_out(&format!("MsgSeqNum {} was not resent", self.next_in), now);
-            } else {
-                self.request_resend(now);
-            }
+    }
+
+    fn check_gap_timeout(&mut self, now: Now) {
+        let Some(gap) = &mut self.gap else { return };
+        if now.since(gap.since) < RESEND_TIMEOUT {
+            return;
+        }
+        gap.since = now.instant;
+        gap.attempts += 1;
+        if gap.attempts > RESEND_ATTEMPTS_MAX {
+            self.log_out(&format!("MsgSeqNum {} was not resent", self.next_in), now);
+        } else {
+            self.request_resend(now);
         }
     }
 
     /// Sends a Logout. From now on no request is processed, and no report is sent.
     pub(crate) fn log_out(&mut self, why: &str, now: Now) {
         if self.is_active() {
-            self.send(OutboundMessage::new(MsgType::Logout).push_str(58, why), 0, now);
-            self.phase = Phase::LoggingOut(now.instant, why.to_owned());
+            self.send(OutboundMessage::new(MsgType::Logout).push_str(tag::TEXT, why), now);
+            self.phase = Phase::LoggingOut { since: now.instant, why: why.to_owned() };
         }
     }
 
@@ -490,6 +623,7 @@ impl Protocol {
 
     /// Continues a resend, journals the new messages, and moves the output to the empty `bytes`.
     pub(crate) fn flush(&mut self, store: &impl Store, bytes: &mut Vec<u8>, now: Now) {
+        assert!(bytes.is_empty(), "the buffer becomes the next output");
         self.resend(store, now);
         if let Err(error) = self.output.journal(store) {
             self.fail(&error);
@@ -501,7 +635,9 @@ impl Protocol {
     pub(crate) fn reason(&self) -> Option<&str> {
         match &self.phase {
             Phase::Active => None,
-            Phase::Leaving(_, why) | Phase::LoggingOut(_, why) | Phase::Closed(why) => Some(why),
+            Phase::Leaving { why, .. } | Phase::LoggingOut { why, .. } | Phase::Closed(why) => {
+                Some(why)
+            }
         }
     }
 
@@ -515,7 +651,7 @@ impl Protocol {
 
     /// Whether new reports may be sent. They wait for a resend, so that they arrive in sequence.
     pub(crate) fn takes_reports(&self) -> bool {
-        self.is_active() && self.resends.is_empty() && self.unplaced.is_none()
+        self.is_active() && self.resends.is_empty() && self.awaiting_position.is_none()
     }
 
     pub(crate) fn takes_market_data(&self) -> bool {

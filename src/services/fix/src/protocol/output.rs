@@ -8,17 +8,23 @@ use ironfix_core::types::Timestamp;
 use rialto_protocol::types::Nanos;
 
 use super::dialect::translate;
-use super::{Identity, Now, Store};
+use super::{Now, SessionIdentity, Store};
 use crate::settings::Version;
+use crate::tag;
 use crate::wire::{OutboundMessage, SOH, TRAILER_BYTES, find, push_field, push_frame};
+
+/// The pairs of header fields by which a Logon may name a desk or a location of either party.
+const SUB_PARTY_TAGS: [(u32, u32); 2] =
+    [(tag::SENDER_SUB_ID, tag::TARGET_SUB_ID), (tag::SENDER_LOCATION_ID, tag::TARGET_LOCATION_ID)];
 
 /// A message that has its number, and is not journaled yet.
 #[derive(Debug)]
 pub(crate) struct Numbered {
+    /// The `MsgSeqNum`.
     pub(crate) number: u64,
-    pub(crate) kind: MsgType,
-    /// The message's place among the output's bytes.
-    pub(crate) place: Range<usize>,
+    pub(crate) msg_type: MsgType,
+    /// The message's range among the output's bytes.
+    pub(crate) range: Range<usize>,
     /// The event that it reports, or 0.
     pub(crate) event: u64,
 }
@@ -34,16 +40,21 @@ pub(super) struct Output {
     pub(super) last_sent: Instant,
     pub(super) bytes: Vec<u8>,
     unjournaled: Vec<Numbered>,
-    /// The last `SendingTime`, as a time and encoded. A batch formats it once.
-    time: (Nanos, String),
+    /// The time of the last message.
+    time: Nanos,
+    /// That time as a `SendingTime`. A batch formats it once.
+    sending_time: String,
     /// A reusable buffer.
     header: Vec<u8>,
 }
 
 /// Whether a `ResendRequest` gets a message of this type again. Others are replaced by a gap fill:
 /// old heartbeats and old market data would mislead.
-pub(crate) fn is_resent(kind: &str) -> bool {
-    !matches!(kind, "0" | "1" | "2" | "4" | "5" | "A" | "W" | "X" | "Y" | "y" | "f" | "h")
+pub(crate) fn is_resent(msg_type: &str) -> bool {
+    // Of the session messages only a `Reject` is resent.
+    let is_session_message = matches!(msg_type, "0" | "1" | "2" | "4" | "5" | "A");
+    let is_market_data = matches!(msg_type, "W" | "X" | "Y" | "y" | "f" | "h");
+    !is_session_message && !is_market_data
 }
 
 /// Appends the fields of `message` with the first tag of each pair under the second, and the
@@ -61,11 +72,16 @@ pub(super) fn push_reversed(bytes: &mut Vec<u8>, message: &RawMessage<'_>, pairs
 }
 
 impl Output {
-    pub(super) fn new(identity: &Identity, logon: &RawMessage<'_>, next: u64, now: Now) -> Self {
+    pub(super) fn new(
+        identity: &SessionIdentity,
+        logon: &RawMessage<'_>,
+        next: u64,
+        now: Now,
+    ) -> Self {
         let mut parties = Vec::new();
-        push_field(&mut parties, 49, identity.exchange.as_bytes());
-        push_field(&mut parties, 56, identity.broker.as_bytes());
-        push_reversed(&mut parties, logon, &[(50, 57), (142, 143)]);
+        push_field(&mut parties, tag::SENDER_COMP_ID, identity.exchange.as_bytes());
+        push_field(&mut parties, tag::TARGET_COMP_ID, identity.broker.as_bytes());
+        push_reversed(&mut parties, logon, &SUB_PARTY_TAGS);
         Self {
             version: identity.version,
             milliseconds: identity.milliseconds,
@@ -74,7 +90,8 @@ impl Output {
             last_sent: now.instant,
             bytes: Vec::new(),
             unjournaled: Vec::new(),
-            time: (Nanos::MAX, String::new()),
+            time: Nanos::MAX,
+            sending_time: String::new(),
             header: Vec::new(),
         }
     }
@@ -82,14 +99,16 @@ impl Output {
     /// Sends a message under the next number. `routing` are further encoded header fields.
     pub(super) fn push(&mut self, message: &OutboundMessage, routing: &[u8], event: u64, now: Now) {
         let message = translate(message, self.version, self.milliseconds);
-        let (start, number, kind) = (self.bytes.len(), self.next, message.kind());
-        self.begin(kind, number, now);
-        push_field(&mut self.header, 52, self.time.1.as_bytes());
+        let start = self.bytes.len();
+        let number = self.next;
+        let msg_type = message.kind();
+        self.begin_header(msg_type, number, now);
+        push_field(&mut self.header, tag::SENDING_TIME, self.sending_time.as_bytes());
         let parts = [&self.header, routing, message.body()];
         push_frame(&mut self.bytes, self.version.begin_string(), &parts);
         self.next += 1;
-        let place = start..self.bytes.len();
-        self.unjournaled.push(Numbered { number, kind: kind.clone(), place, event });
+        let range = start..self.bytes.len();
+        self.unjournaled.push(Numbered { number, msg_type: msg_type.clone(), range, event });
     }
 
     /// Sends a gap fill for these numbers, if there are any.
@@ -98,18 +117,21 @@ impl Output {
             return;
         }
         let mut fill = OutboundMessage::new(MsgType::SequenceReset);
-        self.begin(fill.kind(), numbers.start, now);
-        fill.push_bool(43, true).push_str(52, &self.time.1).push_str(122, &self.time.1);
-        fill.push_bool(123, true).push_uint(36, numbers.end);
+        self.begin_header(fill.kind(), numbers.start, now);
+        fill.push_bool(tag::POSS_DUP_FLAG, true)
+            .push_str(tag::SENDING_TIME, &self.sending_time)
+            .push_str(tag::ORIG_SENDING_TIME, &self.sending_time);
+        fill.push_bool(tag::GAP_FILL_FLAG, true).push_uint(tag::NEW_SEQ_NO, numbers.end);
         push_frame(&mut self.bytes, self.version.begin_string(), &[&self.header, fill.body()]);
     }
 
     /// Sends a journaled message again, as a possible duplicate.
     pub(super) fn push_again(&mut self, frame: &[u8], now: Now) -> Option<()> {
-        let (start, time) = (find(frame, b"\x0135=")? + 1, find(frame, b"\x0152=")? + 1);
-        self.touch(now);
+        let start = find(frame, b"\x0135=")? + 1;
+        let time = find(frame, b"\x0152=")? + 1;
+        self.note_sending(now);
         // The old `SendingTime` becomes the value of `OrigSendingTime`.
-        let marks = format!("43=Y{0}52={1}{0}122=", char::from(SOH), self.time.1);
+        let marks = format!("43=Y{0}52={1}{0}122=", char::from(SOH), self.sending_time);
         let rest = frame.get(time + "52=".len()..frame.len() - TRAILER_BYTES)?;
         let parts = [frame.get(start..time)?, marks.as_bytes(), rest];
         push_frame(&mut self.bytes, self.version.begin_string(), &parts);
@@ -127,22 +149,23 @@ impl Output {
         result.inspect_err(|_| self.bytes.clear())
     }
 
-    fn begin(&mut self, kind: &MsgType, number: u64, now: Now) {
-        self.touch(now);
+    fn begin_header(&mut self, msg_type: &MsgType, number: u64, now: Now) {
+        self.note_sending(now);
         self.header.clear();
-        push_field(&mut self.header, 35, kind.as_str().as_bytes());
-        if self.version == Version::Fix50Sp2 && !kind.is_admin() {
-            push_field(&mut self.header, 1128, b"9");
+        push_field(&mut self.header, tag::MSG_TYPE, msg_type.as_str().as_bytes());
+        if self.version == Version::Fix50Sp2 && !msg_type.is_admin() {
+            push_field(&mut self.header, tag::APPL_VER_ID, b"9");
         }
         self.header.extend_from_slice(&self.parties);
-        push_field(&mut self.header, 34, number.to_string().as_bytes());
+        push_field(&mut self.header, tag::MSG_SEQ_NUM, number.to_string().as_bytes());
     }
 
-    fn touch(&mut self, now: Now) {
+    fn note_sending(&mut self, now: Now) {
         self.last_sent = now.instant;
-        if self.time.0 != now.time {
+        if self.time != now.time {
             let time = Timestamp::from_nanos(now.time.0).map(Timestamp::format_millis);
-            self.time = (now.time, time.unwrap_or_default().as_str().to_owned());
+            self.time = now.time;
+            time.unwrap_or_default().as_str().clone_into(&mut self.sending_time);
         }
     }
 }

@@ -4,7 +4,7 @@ use super::table::Presence::{
     Fix42, Fix44, Fix50Sp2, InGroup, InOptionalGroup, Optional, Required,
 };
 use super::table::{Rule, Tag, tag};
-use crate::orders::SELF_MATCH;
+use crate::tag::SELF_MATCH;
 
 const fn unused(number: u32) -> Tag {
     tag(number, Optional, "not used")

@@ -22,8 +22,8 @@ use self::table::Presence::{
 };
 use self::table::{Rule, Tag};
 use crate::fields::number_of;
-use crate::orders::SELF_MATCH;
 use crate::settings::Version;
+use crate::tag::SELF_MATCH;
 use crate::wire::RejectReason;
 
 /// Standard header tags allowed in every inbound message. The FIX engine handles them, or they are

@@ -1,7 +1,7 @@
 //! The form in which messages and their tags are listed.
 
-use crate::orders::SELF_MATCH;
 use crate::settings::Version;
+use crate::tag::SELF_MATCH;
 
 /// The highest tag of FIX 4.2.
 pub(crate) const FIX42_TAG_MAX: u32 = 446;

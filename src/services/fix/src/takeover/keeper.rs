@@ -20,7 +20,7 @@ use tokio::time::sleep;
 use super::seat::Seat;
 use crate::counters::COUNTS;
 use crate::gateway::Gateway;
-use crate::log_follower::Stop;
+use crate::log_follower::Exit;
 use crate::session::Session;
 
 /// The node publishes its role every 100 ms.
@@ -53,18 +53,18 @@ pub(crate) struct Host {
     leads: AtomicBool,
     is_stopping: AtomicBool,
     keeper: OnceLock<Thread>,
-    stops: mpsc::UnboundedSender<Stop>,
+    exits: mpsc::UnboundedSender<Exit>,
 }
 
 impl Host {
-    pub(crate) fn new(id: u32, plane: ControlPlane, stops: mpsc::UnboundedSender<Stop>) -> Self {
+    pub(crate) fn new(id: u32, plane: ControlPlane, exits: mpsc::UnboundedSender<Exit>) -> Self {
         Self {
             id,
             leads: AtomicBool::new(plane.role() == Role::Alone),
             plane,
             is_stopping: AtomicBool::new(false),
             keeper: OnceLock::new(),
-            stops,
+            exits,
         }
     }
 
@@ -73,8 +73,8 @@ impl Host {
         self.leads.load(Ordering::Relaxed)
     }
 
-    pub(super) fn stop(&self, why: Stop) {
-        let _stopping_already = self.stops.send(why);
+    pub(super) fn exit(&self, why: Exit) {
+        let _stopping_already = self.exits.send(why);
     }
 
     pub(super) fn wake_keeper(&self) {
@@ -120,18 +120,20 @@ impl Host {
     fn keep(&self, gateway: &Gateway) -> ! {
         let own = self.plane.local_writer().timeout(WRITE_TIMEOUT);
         let is_alone = self.plane.role() == Role::Alone;
-        let (mut writers, mut last_error) = ([own, self.writer()], String::new());
+        let mut writers = [own, self.writer()];
+        let mut last_error = String::new();
         // The version and time of each session's last write, which the log may not show yet.
         let mut written = HashMap::<String, (u64, Instant)>::new();
         loop {
-            let (sessions, leads) = (gateway.sessions(), self.leads());
+            let sessions = gateway.sessions();
+            let leads = self.leads();
             let is_hurried = !leads || self.is_stopping.load(Ordering::Relaxed);
-            let (mut owners, mut marks) = (Vec::new(), Vec::new());
+            let mut owners = Vec::new();
+            let mut marks = Vec::new();
             for session in sessions.iter() {
-                let (key, Some(seat)) = (session.settings.comp_id.as_str(), &session.seat) else {
-                    continue;
-                };
-                let version = lock(&seat.state).row.as_ref().map(|(version, _)| *version);
+                let Some(seat) = &session.seat else { continue };
+                let key = session.settings.comp_id.as_str();
+                let version = lock(&seat.state).row.as_ref().map(|row| row.version);
                 let is_shown = |(last, at): &(u64, Instant)| {
                     Some(*last) <= version || at.elapsed() > WRITE_TIMEOUT
                 };
@@ -151,7 +153,7 @@ impl Host {
             let writer = &mut writers[usize::from(!is_alone && (!leads || is_deposed))];
             let mut has_failed = false;
             for ((session, mark), result) in owners.into_iter().zip(writer.write_all(&marks)) {
-                session.log_follower().follow();
+                session.log_follower().poll();
                 match result {
                     Ok(version) => {
                         // The write has compared the version, so no other owner came between. A

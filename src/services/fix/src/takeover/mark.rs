@@ -5,17 +5,23 @@ use serde::{Deserialize, Serialize};
 use crate::session_state::Progress;
 
 /// A place in the outbound sequence. A broker that has all messages below `next` has the reports of
-/// all events up to `told`, and the answers to its own messages up to `done`.
+/// all events up to `reported_event`, and the answers to its own messages up to
+/// `answered_seq_num`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(from = "[u64; 3]", into = "[u64; 3]")]
 pub(crate) struct Point {
     pub(crate) next: u64,
-    pub(crate) told: u64,
-    pub(crate) done: u64,
+    pub(crate) reported_event: u64,
+    pub(crate) answered_seq_num: u64,
 }
 
 /// Identifies a journal: its owner, and how often the broker has reset the numbers under it.
-pub(super) type Token = (u64, u32);
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(from = "(u64, u32)", into = "(u64, u32)")]
+pub(crate) struct Token {
+    pub(super) owner: u64,
+    pub(super) resets: u32,
+}
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Mark {
@@ -63,8 +69,8 @@ impl Mark {
 
     /// Records that the session has no report of an event after `since` up to `event`.
     pub(super) fn pass_to(&mut self, since: u64, event: u64) {
-        for point in self.points.iter_mut().filter(|point| point.told >= since) {
-            point.told = point.told.max(event);
+        for point in self.points.iter_mut().filter(|point| point.reported_event >= since) {
+            point.reported_event = point.reported_event.max(event);
         }
     }
 }
@@ -88,27 +94,58 @@ impl Notice {
 
 impl Point {
     pub(crate) const fn new(next: u64, progress: Progress) -> Self {
-        Self { next, told: progress.reported_event, done: progress.answered_seq_num }
+        Self {
+            next,
+            reported_event: progress.reported_event,
+            answered_seq_num: progress.answered_seq_num,
+        }
     }
 
     /// The point before both sequences begin.
-    pub(super) const fn first(told: u64) -> Self {
-        Self { next: 1, told, done: 0 }
+    pub(super) const fn first(reported_event: u64) -> Self {
+        Self { next: 1, reported_event, answered_seq_num: 0 }
     }
 
     pub(super) const fn progress(self) -> Progress {
-        Progress { answered_seq_num: self.done, reported_event: self.told }
+        Progress { answered_seq_num: self.answered_seq_num, reported_event: self.reported_event }
     }
 }
 
 impl From<[u64; 3]> for Point {
-    fn from([next, told, done]: [u64; 3]) -> Self {
-        Self { next, told, done }
+    fn from([next, reported_event, answered_seq_num]: [u64; 3]) -> Self {
+        Self { next, reported_event, answered_seq_num }
     }
 }
 
 impl From<Point> for [u64; 3] {
-    fn from(Point { next, told, done }: Point) -> Self {
-        [next, told, done]
+    fn from(Point { next, reported_event, answered_seq_num }: Point) -> Self {
+        [next, reported_event, answered_seq_num]
+    }
+}
+
+impl From<(u64, u32)> for Token {
+    fn from((owner, resets): (u64, u32)) -> Self {
+        Self { owner, resets }
+    }
+}
+
+impl From<Token> for (u64, u32) {
+    fn from(Token { owner, resets }: Token) -> Self {
+        (owner, resets)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Marks are in the log, so every release must read those of every other.
+    #[test]
+    fn a_mark_keeps_its_released_json() {
+        let json = r#"{"token":[7,2],"serial":3,"limit":99,"points":[[1,2,3],[4,5,6],[7,8,9]]}"#;
+        let mark: Mark = serde_json::from_str(json).unwrap();
+        assert_eq!(mark.token, Token { owner: 7, resets: 2 });
+        assert_eq!(mark.acknowledged(), Point { next: 1, reported_event: 2, answered_seq_num: 3 });
+        assert_eq!(serde_json::to_string(&mark).unwrap(), json);
     }
 }

@@ -1,7 +1,7 @@
 //! A session's part in takeovers: it stands by, claims its mark at a Logon, and gives it up.
 //!
 //! A gateway that has lost a mark starts again, so nothing of its tenure can reach the exchange or
-//! the broker later. Locks are taken in this order: market, seat, journal, session state.
+//! the broker later.
 
 use std::path::PathBuf;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -16,11 +16,12 @@ use tokio::time::sleep;
 
 use super::keeper::Host;
 use super::mark::{Mark, Notice, Point, Token};
-use super::tenure::{Claim, Opening, Tenure};
+use super::tenure::{Claim, Contents, IntactJournal, Opening, Tenure};
 use crate::Failure;
 use crate::counters::COUNTS;
 use crate::execution_reports::backfill;
-use crate::log_follower::{BEHIND, State as Market, Stop};
+use crate::journal::NextOut;
+use crate::log_follower::{Exit, MarketState, Staleness};
 use crate::protocol::{Numbered, is_resent};
 use crate::session::{Session, now};
 
@@ -35,39 +36,54 @@ pub(crate) struct Seat {
     token_file: PathBuf,
     /// The id of the present page cache.
     cache_id: String,
-    pub(super) state: Mutex<State>,
+    /// It is taken after the market state and before the journal: see the
+    /// [lock order](crate::session).
+    pub(super) state: Mutex<SeatState>,
     /// Whether the mark is this gateway's, and the journal is ready.
     is_open: AtomicBool,
+    /// Whether another gateway may serve the session by now.
     is_deposed: AtomicBool,
+    /// Whether the session has no mark, because it has never logged on.
     pub(super) is_unmarked: AtomicBool,
 }
 
 #[derive(Debug, Default)]
-pub(super) struct State {
-    /// The mark that the log has, with its version.
-    pub(super) row: Option<(u64, Mark)>,
+pub(super) struct SeatState {
+    /// The mark that the log has.
+    pub(super) row: Option<MarkRow>,
     pub(super) tenure: Option<(Tenure, Opening)>,
     /// See [`Claim::journal`].
-    pub(super) journal: Option<(Token, Point)>,
-    /// The generation at startup, and the version of its row.
-    pub(super) generation: (u64, u64),
+    pub(super) journal: Option<IntactJournal>,
+    /// The generation at startup.
+    pub(super) generation: GenerationRow,
     /// The event after which the reports began at startup.
     pub(super) start: u64,
     /// Events before this one were retired unread.
     pub(super) retired: u64,
 }
 
+#[derive(Debug)]
+pub(super) struct MarkRow {
+    pub(super) version: u64,
+    pub(super) mark: Mark,
+}
+
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) struct GenerationRow {
+    pub(super) version: u64,
+    pub(super) number: u64,
+}
+
 impl Seat {
     pub(crate) fn new(host: Arc<Host>, token_file: PathBuf, cache_id: String) -> Self {
-        let [is_open, is_deposed, is_unmarked] = [false; 3].map(AtomicBool::new);
         Self {
             host,
             token_file,
             cache_id,
             state: Mutex::default(),
-            is_open,
-            is_deposed,
-            is_unmarked,
+            is_open: AtomicBool::new(false),
+            is_deposed: AtomicBool::new(false),
+            is_unmarked: AtomicBool::new(false),
         }
     }
 
@@ -98,13 +114,15 @@ impl Seat {
     pub(super) fn read_token(&self) -> Option<Token> {
         let text = fs::read_to_string(&self.token_file).ok()?;
         let mut words = text.split_whitespace();
-        let token = (words.next()?.parse().ok()?, words.next()?.parse().ok()?);
-        (words.next()? == self.cache_id).then_some(token)
+        let owner = words.next()?.parse().ok()?;
+        let resets = words.next()?.parse().ok()?;
+        (words.next()? == self.cache_id).then_some(Token { owner, resets })
     }
 
     /// `None` says that the journal cannot continue its session.
     pub(crate) fn write_token(&self, token: Option<Token>) -> io::Result<()> {
-        let text = token.map(|(owner, resets)| format!("{owner} {resets} {}\n", self.cache_id));
+        let text =
+            token.map(|Token { owner, resets }| format!("{owner} {resets} {}\n", self.cache_id));
         fs::write(&self.token_file, text.unwrap_or_default())
     }
 
@@ -121,8 +139,8 @@ impl Seat {
         may_send
     }
 
-    pub(crate) fn awaits_place(&self) -> bool {
-        self.with(|tenure| tenure.awaits_place()) == Some(true)
+    pub(crate) fn awaits_position(&self) -> bool {
+        self.with(|tenure| tenure.awaits_position()) == Some(true)
     }
 
     /// Whether the broker must reset because the exchange has lost history.
@@ -143,7 +161,7 @@ impl Seat {
     pub(crate) fn on_journaled(&self, end: Point, messages: &[Numbered]) {
         let has_report = messages.iter().any(|message| is_resent(message.kind.as_str()));
         let has_notice = messages.iter().any(|message| message.kind == MsgType::News);
-        self.with(|tenure| tenure.on_journaled(end, has_report, has_notice));
+        self.with(|tenure| tenure.on_journaled(end, Contents { has_report, has_notice }));
     }
 
     /// See [`Tenure::begin_probe`]. The journal ends at `end`.
@@ -171,30 +189,30 @@ impl Seat {
 
     /// The log has this generation in a row with this version.
     pub(crate) fn on_generation(&self, generation: u64, version: u64) {
-        let (known, known_version) = lock(&self.state).generation;
-        if version > known_version && generation != known {
+        let known = lock(&self.state).generation;
+        if version > known.version && generation != known.number {
             self.is_deposed.store(true, Ordering::Release);
-            self.host.stop(Stop::Again("the exchange has a new generation"));
+            self.host.exit(Exit::Restart("the exchange has a new generation"));
         }
     }
 
     /// The session's mark needs events that this gateway has passed.
     pub(crate) fn read_again(&self) {
         if !self.is_deposed.swap(true, Ordering::AcqRel) {
-            self.host.stop(Stop::Again("a session needs earlier events"));
+            self.host.exit(Exit::Restart("a session needs earlier events"));
         }
     }
 
     fn depose(&self) {
         self.is_deposed.store(true, Ordering::Release);
-        self.host.stop(Stop::Again("another host leads"));
+        self.host.exit(Exit::Restart("another host leads"));
     }
 
     /// The journal has failed. A restart, or another host, continues the session without it.
     pub(crate) fn fail(&self, error: &io::Error) {
         let why = format!("{error}; the gateway stops, so that its sessions can be taken over");
         let path = self.token_file.with_extension("journal");
-        self.host.stop(Failure::File { path, why }.into());
+        self.host.exit(Failure::File { path, why }.into());
     }
 }
 
@@ -212,7 +230,7 @@ impl Session {
     /// The log has this mark of the session.
     pub(crate) fn on_mark(&self, seat: &Seat, version: u64, mark: Mark) {
         let mut state = lock(&seat.state);
-        if self.is_removed() || state.row.as_ref().is_some_and(|(known, _)| *known >= version) {
+        if self.is_removed() || state.row.as_ref().is_some_and(|row| row.version >= version) {
             return;
         }
         // A claim that lost against another write is made again.
@@ -220,25 +238,25 @@ impl Session {
         if lost.is_some_and(|(tenure, _)| tenure.is_owner()) {
             seat.depose();
         } else if state.tenure.is_none() && !seat.is_deposed() {
-            let told = mark.acknowledged().told;
-            let mut session_state = self.session_state();
-            if mark.generation != state.generation.0 {
+            let reported_event = mark.acknowledged().reported_event;
+            let mut session_state = self.lock_state();
+            if mark.generation != state.generation.number {
                 // The reports since `start` stay.
-            } else if session_state.has_dropped_after(told) {
+            } else if session_state.has_dropped_after(reported_event) {
                 seat.read_again();
             } else {
-                session_state.drop_through(told);
+                session_state.drop_through(reported_event);
             }
         } else {
-            self.session_state().acknowledge(mark.acknowledged().told);
+            self.lock_state().acknowledge(mark.acknowledged().reported_event);
         }
         seat.is_unmarked.store(false, Ordering::Relaxed);
-        state.row = Some((version, mark));
+        state.row = Some(MarkRow { version, mark });
     }
 
     /// A trading day begins with this event.
     pub(crate) fn begin_marked_day(&self, seat: &Seat, event: u64) {
-        let mut state = self.session_state();
+        let mut state = self.lock_state();
         if seat.is_unmarked.load(Ordering::Relaxed) {
             state.stand_by(event);
         }
@@ -255,15 +273,16 @@ impl Session {
     pub(crate) async fn claim(&self, seat: &Seat) -> Result<(), String> {
         let mut started = Instant::now();
         while !seat.is_open() {
-            self.log_follower().follow();
-            if self.log_follower().read().reports.lacks_orders(self) {
-                let (main, index) = (Arc::clone(self.log_follower()), self.index);
+            self.log_follower().poll();
+            if self.log_follower().lock().reports.saved.lacks_orders(self) {
+                let main = Arc::clone(self.log_follower());
+                let index = self.index;
                 spawn_blocking(move || backfill(&main, index))
                     .await
                     .map_err(|it| it.to_string())?;
                 started = Instant::now();
             }
-            let opened = self.advance_claim(seat, &mut self.log_follower().read());
+            let opened = self.advance_claim(seat, &mut self.log_follower().lock());
             opened.inspect_err(|error| seat.fail(error)).map_err(|error| error.to_string())?;
             if seat.is_open() {
                 break;
@@ -278,28 +297,30 @@ impl Session {
         Ok(())
     }
 
-    fn advance_claim(&self, seat: &Seat, market: &mut Market) -> io::Result<()> {
+    fn advance_claim(&self, seat: &Seat, market: &mut MarketState) -> io::Result<()> {
         let mut state = lock(&seat.state);
-        let State { row, tenure, journal, generation: (generation, _), start, .. } = &mut *state;
+        let SeatState { row, tenure, journal, generation, start, .. } = &mut *state;
         let is_leader = market.is_replaying()
-            || market.reports.leader.is_none_or(|leader| leader == seat.host.id);
+            || market.reports.saved.log.leader.is_none_or(|leader| leader == seat.host.id);
         match tenure {
             _ if !seat.leads() || !is_leader => {}
-            None if market.reports.lacks_orders(self) => {}
+            None if market.reports.saved.lacks_orders(self) => {}
             None => {
                 let start = match row {
                     Some(_) => *start,
-                    None if self.access.is_order_entry() => market.reports.sequence,
+                    None if self.access.is_order_entry() => market.reports.saved.log.sequence,
                     None => market.day_start(),
                 };
-                let row = row.as_ref().map(|(_, mark)| mark);
+                let row = row.as_ref().map(|row| &row.mark);
                 // The clock may be behind that of the last owner.
-                let owner = now().0.max(row.map_or(0, |mark| mark.token.0 + 1));
-                let claim = Claim { owner, generation: *generation, journal: *journal, start };
+                let owner = now().0.max(row.map_or(0, |mark| mark.token.owner + 1));
+                let claim =
+                    Claim { owner, generation: generation.number, journal: *journal, start };
                 let (claimed, opening) = Tenure::claim(row, claim);
                 // A whole journal says what the broker has. Otherwise only the log's end can.
                 let may_be_behind = opening == Opening::Continued && market.has_last_day();
-                if market.stale().is_some_and(|why| why != BEHIND || !may_be_behind) {
+                if market.staleness().is_some_and(|why| why != Staleness::Behind || !may_be_behind)
+                {
                     return Ok(());
                 }
                 market.reports.attend(self);
@@ -320,46 +341,47 @@ impl Session {
     }
 
     /// Prepares the journal and the queue of reports, once the log has the claim.
-    fn open(&self, tenure: &Tenure, opening: Opening, market: &Market) -> io::Result<()> {
-        let (mut point, comp_id) = (tenure.now(), &self.settings.comp_id);
-        if tenure.awaits_place() {
-            point.told = tenure.mark().acknowledged().told;
+    fn open(&self, tenure: &Tenure, opening: Opening, market: &MarketState) -> io::Result<()> {
+        let comp_id = &self.settings.comp_id;
+        let mut point = tenure.now();
+        if tenure.awaits_position() {
+            point.reported_event = tenure.mark().acknowledged().reported_event;
         }
-        self.session_state().resume_at(point.progress());
+        self.lock_state().resume_at(point.progress());
         if opening == Opening::Continued {
             self.recall_answers()?;
             return self.journal.begin_day(market.day_start()).map(drop);
         }
-        let mut marked_event = 0;
+        let mut poss_resend_through = 0;
         if opening == Opening::TakenOver {
             // Earlier owners have reported nothing after the claim.
-            marked_event = market.reports.sequence;
+            poss_resend_through = market.reports.saved.log.sequence;
             COUNTS.takeovers.add(1);
             tracing::info!("{comp_id}: taking the session over, from MsgSeqNum {}", point.next);
         }
-        let is_reset_owed = tenure.mark().is_reset_owed;
-        self.journal.begin_anew((point.next, is_reset_owed), market.day_start(), marked_event)
+        let next_out = NextOut { seq_num: point.next, is_reset_owed: tenure.mark().is_reset_owed };
+        self.journal.begin_anew(next_out, market.day_start(), poss_resend_through)
     }
 
     /// Has the journal keep the notice that the broker must get, if there is one.
-    fn announce(&self, state: &mut State) -> io::Result<()> {
-        let Some((tenure, _)) = state.tenure.as_mut().filter(|(t, _)| !t.awaits_place()) else {
+    fn announce(&self, state: &mut SeatState) -> io::Result<()> {
+        let Some((tenure, _)) = state.tenure.as_mut().filter(|(t, _)| !t.awaits_position()) else {
             return Ok(());
         };
-        if tenure.now().told + 1 < std::mem::take(&mut state.retired) {
+        if tenure.now().reported_event + 1 < std::mem::take(&mut state.retired) {
             tenure.add_notice(Notice::Missing);
         }
         let Some(notice) = tenure.mark().notice else { return Ok(()) };
         self.journal.add_notice(notice.text()).map_err(|why| io::Error::other(why.to_string()))
     }
 
-    /// See [`Tenure::place`]. Returns the next inbound `MsgSeqNum`.
-    pub(crate) fn place_at(&self, seat: &Seat, expected: u64) -> io::Result<u64> {
+    /// See [`Tenure::set_position`]. Returns the next inbound `MsgSeqNum`.
+    pub(crate) fn set_broker_position(&self, seat: &Seat, expected: u64) -> io::Result<u64> {
         let mut state = lock(&seat.state);
-        let point = state.owned()?.place(expected);
-        self.session_state().resume_at(point.progress());
+        let point = state.owned()?.set_position(expected);
+        self.lock_state().resume_at(point.progress());
         self.announce(&mut state)?;
-        Ok(point.done + 1)
+        Ok(point.answered_seq_num + 1)
     }
 
     /// See [`Tenure::reset`]. The journal's reset must follow: until the log has the new token, a
@@ -375,23 +397,25 @@ impl Session {
     /// The mark to write now, with the version that it must replace.
     pub(super) fn due_mark(&self, seat: &Seat, is_hurried: bool) -> Option<(Option<u64>, Mark)> {
         let mut state = lock(&seat.state);
-        let version = state.row.as_ref().map(|(version, _)| *version);
+        let version = state.row.as_ref().map(|row| row.version);
         if let Some((tenure, _)) = &mut state.tenure {
             return tenure.due(Instant::now(), is_hurried).map(|mark| (version, mark.clone()));
         }
         // The leader also moves an absent broker's mark past the days that had no report for it.
-        let (_, mark) = state.row.as_ref().filter(|_| seat.leads())?;
-        let (told, passed) = (mark.acknowledged().told, self.journal.progress().reported_event);
-        let is_complete = mark.generation == state.generation.0 && told + 1 >= state.retired;
-        (is_complete && told < passed).then(|| {
+        let MarkRow { mark, .. } = state.row.as_ref().filter(|_| seat.leads())?;
+        let reported_event = mark.acknowledged().reported_event;
+        let passed = self.journal.progress().reported_event;
+        let is_complete =
+            mark.generation == state.generation.number && reported_event + 1 >= state.retired;
+        (is_complete && reported_event < passed).then(|| {
             let mut mark = mark.clone();
-            mark.pass_to(told, passed);
+            mark.pass_to(reported_event, passed);
             (version, mark)
         })
     }
 }
 
-impl State {
+impl SeatState {
     fn owned(&mut self) -> io::Result<&mut Tenure> {
         let tenure = self.tenure.as_mut().map(|(tenure, _)| tenure);
         tenure.ok_or_else(|| io::Error::other("another host has taken the session over"))

@@ -16,12 +16,13 @@ use rialto_protocol::types::Line;
 use rialto_runtime::sync::lock;
 
 use super::keeper::Host;
-use super::mark::{Mark, Notice, Point};
-use super::seat::Seat;
-use super::tenure::RESERVE;
+use super::mark::{Mark, Notice, Point, Token};
+use super::seat::{GenerationRow, MarkRow, Seat};
+use super::tenure::{IntactJournal, RESERVE};
 use crate::Failure;
-use crate::log_follower::Stop;
-use crate::recovery::{self, Stored, before_day};
+use crate::journal::NextOut;
+use crate::log_follower::Exit;
+use crate::recovery::{self, StoredCursor, before_day};
 use crate::session::{Session, now};
 
 /// An adopted session can be taken over if its broker lacks at most this many messages.
@@ -64,7 +65,7 @@ impl Rows {
             match self.0.value(&change) {
                 Ok(Some(mark)) => session.on_mark(seat, change.version, mark),
                 Ok(None) => {}
-                Err(error) => seat.host.stop(failure(error).into()),
+                Err(error) => seat.host.exit(failure(error).into()),
             }
         }
         None
@@ -77,10 +78,11 @@ impl Host {
     pub(crate) fn prepare(
         &self,
         tail: &mut LogTail,
-        (state, stored): (&Path, Stored),
+        state: &Path,
+        stored: StoredCursor,
         sessions: &[Arc<Session>],
         stop: &AtomicBool,
-    ) -> Result<(), Stop> {
+    ) -> Result<(), Exit> {
         let read = || self.plane.rows().map_err(failure);
         let mut registry = read()?;
         let seats =
@@ -92,12 +94,12 @@ impl Host {
         };
         let foreign: Vec<_> = seats().filter(|(session, _)| is_foreign(session)).collect();
         if !foreign.is_empty() {
-            recovery::check(tail, (state, stored), sessions, is_foreign, stop)?;
+            recovery::check(tail, state, stored, sessions, is_foreign, stop)?;
             let mut marks = Vec::new();
             for (session, _) in &foreign {
-                marks.push(first_mark(session, generation_of(&registry)?.0)?);
+                marks.push(first_mark(session, generation_of(&registry)?.number)?);
             }
-            registry = self.adopt(&foreign, &marks, (registry, read), stop)?;
+            registry = self.adopt(&foreign, &marks, registry, read, stop)?;
             for ((session, seat), mark) in foreign.iter().zip(marks) {
                 let is_whole = session.journal.is_intact() && !stored.is_cache_lost;
                 seat.write_token(is_whole.then_some(mark.token))?;
@@ -109,18 +111,21 @@ impl Host {
             let row = registry.get::<Mark>(Table::FIX_MARKS, key).map_err(failure)?;
             let start = match row.as_ref().map(|row| &row.value) {
                 None => 0,
-                Some(mark) if mark.generation == generation.0 => mark.acknowledged().told,
-                Some(mark) => before_day(tail.events(), mark.acknowledged().told, None)?,
+                Some(mark) if mark.generation == generation.number => {
+                    mark.acknowledged().reported_event
+                }
+                Some(mark) => before_day(tail.events(), mark.acknowledged().reported_event, None)?,
             };
-            let end = Point::new(session.journal.next_out()?.0, session.journal.progress());
+            let end = Point::new(session.journal.next_out()?.seq_num, session.journal.progress());
             let token = seat.read_token().filter(|_| session.journal.is_intact());
-            session.session_state().stand_by(start);
+            session.lock_state().stand_by(start);
             seat.is_unmarked.store(row.is_none(), Ordering::Relaxed);
             let mut state = lock(&seat.state);
-            (state.generation, state.start) = (generation, start);
-            state.journal = token.map(|token| (token, end));
+            state.generation = generation;
+            state.start = start;
+            state.journal = token.map(|token| IntactJournal { token, end });
             state.retired = row.as_ref().map_or(0, |_| tail.events().beginning().next_sequence);
-            state.row = row.map(|row| (row.version, row.value));
+            state.row = row.map(|row| MarkRow { version: row.version, mark: row.value });
         }
         Ok(())
     }
@@ -130,10 +135,12 @@ impl Host {
         &self,
         sessions: &[(&Arc<Session>, &Seat)],
         marks: &[Mark],
-        (mut registry, read): (Registry, impl Fn() -> Result<Registry, Failure>),
+        mut registry: Registry,
+        read: impl Fn() -> Result<Registry, Failure>,
         stop: &AtomicBool,
-    ) -> Result<Registry, Stop> {
-        let (mut writer, mut last_error) = (self.writer(), String::new());
+    ) -> Result<Registry, Exit> {
+        let mut writer = self.writer();
+        let mut last_error = String::new();
         let keys = sessions.iter().map(|(session, _)| session.settings.comp_id.as_str());
         loop {
             let lacking = keys.clone().zip(marks);
@@ -146,7 +153,7 @@ impl Host {
                 tracing::info!("the sessions {} have moved into the venue", keys.join(", "));
                 return Ok(registry);
             } else if stop.load(Ordering::Relaxed) {
-                return Err(Stop::Requested);
+                return Err(Exit::Requested);
             }
             for error in writer.write_all(&batch).into_iter().filter_map(Result::err) {
                 if last_error != error.to_string() {
@@ -160,26 +167,30 @@ impl Host {
     }
 }
 
-/// The generation, and the version of its row.
-fn generation_of(registry: &Registry) -> Result<(u64, u64), Failure> {
+fn generation_of(registry: &Registry) -> Result<GenerationRow, Failure> {
     let row = registry.get::<Identity>(Table::EXCHANGE, Identity::ROW).map_err(failure)?;
-    Ok(row.map_or((0, 0), |row| (row.value.generation, row.version)))
+    let row = row.map(|row| GenerationRow { version: row.version, number: row.value.generation });
+    Ok(row.unwrap_or_default())
 }
 
 fn first_mark(session: &Session, generation: u64) -> Result<Mark, Failure> {
     let journal = &session.journal;
-    let (next, is_reset_owed) = journal.next_out()?;
+    let NextOut { seq_num: next, is_reset_owed } = journal.next_out()?;
     let end = Point::new(next, journal.progress());
     let oldest = journal.point_from(next.saturating_sub(ADOPTED_MESSAGES_MAX))?.unwrap_or(end);
     Ok(Mark {
-        token: (now().0, 0),
+        token: Token { owner: now().0, resets: 0 },
         serial: 1,
         generation,
         // The separate gateway may have sent more than its journal has, if its host has crashed.
         limit: next + RESERVE,
-        points: if is_reset_owed { [Point::first(end.told); 3] } else { [oldest, oldest, end] },
+        points: if is_reset_owed {
+            [Point::first(end.reported_event); 3]
+        } else {
+            [oldest, oldest, end]
+        },
         is_recovering: false,
         is_reset_owed,
-        notice: journal.loss().0.map(|_| Notice::Missing),
+        notice: journal.notice().map(|_| Notice::Missing),
     })
 }

@@ -23,27 +23,56 @@ pub(super) const MARK_INTERVAL: Duration = Duration::from_secs(1);
 pub(super) struct Tenure {
     /// The mark as it should be.
     mark: Mark,
-    /// The serial and the limit of the last own mark that the log has.
-    stored: Option<(u64, u64)>,
+    /// The last own mark that the log has.
+    stored: Option<Stored>,
     /// No message may leave before the mark with this serial is stored.
     required: u64,
     /// When a mark was last due.
     written: Option<Instant>,
     /// The end of the journal.
     now: Point,
-    /// Messages below this number, and answers up to this one, are worth a mark and a probe.
-    /// Heartbeats and market data are not.
-    goal: (u64, u64),
+    goal: Goal,
     /// The number with which a takeover has begun.
     first: u64,
     /// Whether it is known how far the broker has got.
-    is_placed: bool,
+    knows_position: bool,
     /// The broker's messages below this number may have reached an earlier owner.
-    doubted: u64,
+    doubted_below: u64,
     /// The point that the answer to the last probe acknowledges.
     probe: Option<Point>,
     /// The number after the `News` with the mark's notice.
     after_notice: Option<u64>,
+}
+
+#[derive(Clone, Copy, Debug)]
+struct Stored {
+    serial: u64,
+    limit: u64,
+}
+
+/// The messages that are worth a mark and a probe. Heartbeats and market data are not.
+#[derive(Clone, Copy, Debug)]
+struct Goal {
+    /// The outbound messages below this number.
+    next: u64,
+    /// The answers to the broker's messages up to this number.
+    answered_seq_num: u64,
+}
+
+/// A journal of this host that has lost no record.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct IntactJournal {
+    pub(super) token: Token,
+    pub(super) end: Point,
+}
+
+/// The kinds of messages in a write to the journal.
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) struct Contents {
+    /// A message that a resend would repeat.
+    pub(super) has_report: bool,
+    /// The `News` with the mark's notice.
+    pub(super) has_notice: bool,
 }
 
 /// The facts that a gateway knows when it claims a mark.
@@ -52,8 +81,7 @@ pub(super) struct Claim {
     /// A number that no earlier owner had.
     pub(super) owner: u64,
     pub(super) generation: u64,
-    /// The token and the end of this host's journal, if it is intact.
-    pub(super) journal: Option<(Token, Point)>,
+    pub(super) journal: Option<IntactJournal>,
     /// The event after which reports begin unless a mark of this generation says otherwise.
     pub(super) start: u64,
 }
@@ -86,7 +114,7 @@ impl Tenure {
                 (Mark { is_reset_owed: true, ..anew(Some(Notice::Generation)) }, Opening::TakenOver)
             }
             Some(row) => {
-                let is_whole = |(token, end): (Token, Point)| {
+                let is_whole = |IntactJournal { token, end }| {
                     token == row.token && !row.is_recovering && end.next >= row.latest().next
                 };
                 let is_whole = journal.is_some_and(is_whole);
@@ -95,22 +123,29 @@ impl Tenure {
         };
         let mut now = mark.latest();
         mark.is_recovering = opening == Opening::TakenOver && !mark.is_reset_owed;
-        if let (Opening::Continued, Some((_, end))) = (opening, journal) {
-            now = Point { told: end.told.max(now.told), ..end };
+        if opening == Opening::Continued
+            && let Some(IntactJournal { end, .. }) = journal
+        {
+            now = Point { reported_event: end.reported_event.max(now.reported_event), ..end };
         } else if mark.is_recovering {
             now.next = mark.limit + 1;
         }
-        (mark.token, mark.serial, mark.generation) = ((owner, 0), 1, generation);
+        mark.token = Token { owner, resets: 0 };
+        mark.serial = 1;
+        mark.generation = generation;
         mark.limit = now.next + RESERVE;
         let tenure = Self {
             stored: None,
             required: mark.serial,
             written: None,
             now,
-            goal: (now.next + u64::from(mark.is_recovering), now.done),
+            goal: Goal {
+                next: now.next + u64::from(mark.is_recovering),
+                answered_seq_num: now.answered_seq_num,
+            },
             first: now.next,
-            is_placed: !mark.is_recovering,
-            doubted: 0,
+            knows_position: !mark.is_recovering,
+            doubted_below: 0,
             probe: None,
             after_notice: None,
             mark,
@@ -133,21 +168,23 @@ impl Tenure {
 
     /// The log has this mark. Returns false if it is another owner's, which ends the tenure.
     pub(super) fn on_stored(&mut self, row: &Mark) -> bool {
-        let is_own = row.token.0 == self.mark.token.0;
+        let is_own = row.token.owner == self.mark.token.owner;
         if is_own {
-            self.stored = Some((row.serial, row.limit));
+            self.stored = Some(Stored { serial: row.serial, limit: row.limit });
         }
         is_own
     }
 
     /// Whether the journaled messages may leave.
     pub(super) fn may_send(&self) -> bool {
-        self.stored.is_some_and(|(serial, limit)| serial >= self.required && self.now.next <= limit)
+        self.stored.is_some_and(|Stored { serial, limit }| {
+            serial >= self.required && self.now.next <= limit
+        })
     }
 
     /// Whether the log lacks nothing that a mark could say.
     pub(super) fn is_stored(&self) -> bool {
-        self.stored.is_some_and(|(serial, _)| serial == self.mark.serial) && !self.has_new_point()
+        self.stored.is_some_and(|stored| stored.serial == self.mark.serial) && !self.has_new_point()
     }
 
     /// The mark to write now, if any. With `is_hurried`, the interval does not count.
@@ -156,9 +193,9 @@ impl Tenure {
             self.mark.limit = self.now.next + RESERVE;
             self.mark.serial += 1;
         }
-        let is_urgent = self
-            .stored
-            .is_none_or(|(serial, limit)| serial < self.required || limit < self.mark.limit);
+        let is_urgent = self.stored.is_none_or(|Stored { serial, limit }| {
+            serial < self.required || limit < self.mark.limit
+        });
         let has_rested = self.written.is_none_or(|written| now >= written + MARK_INTERVAL);
         if self.is_stored() || !(is_urgent || is_hurried || has_rested) {
             return None;
@@ -172,27 +209,29 @@ impl Tenure {
     }
 
     fn has_new_point(&self) -> bool {
-        self.is_placed && self.mark.latest() != self.now && self.lacks_goal(self.mark.latest())
+        self.knows_position && self.mark.latest() != self.now && self.lacks_goal(self.mark.latest())
     }
 
     const fn lacks_goal(&self, point: Point) -> bool {
-        point.next < self.goal.0 || point.done < self.goal.1
+        point.next < self.goal.next || point.answered_seq_num < self.goal.answered_seq_num
     }
 
     /// Changes the mark, and holds all messages back until it is stored.
     fn require(&mut self, point: Point) {
         self.mark.points = [point; 3];
         self.mark.serial += 1;
-        (self.required, self.is_placed, self.probe) = (self.mark.serial, true, None);
+        self.required = self.mark.serial;
+        self.knows_position = true;
+        self.probe = None;
     }
 
     /// Whether the broker has yet to say which message it lacks first.
-    pub(super) const fn awaits_place(&self) -> bool {
-        !self.is_placed
+    pub(super) const fn awaits_position(&self) -> bool {
+        !self.knows_position
     }
 
     /// The broker lacks this message first. Returns the point from which the session goes on.
-    pub(super) fn place(&mut self, expected: u64) -> Point {
+    pub(super) fn set_position(&mut self, expected: u64) -> Point {
         // A broker that has skipped the gap by itself may lack anything.
         let expected = if expected < self.first { expected } else { self.mark.acknowledged().next };
         let reached = self.mark.points.iter().rev().find(|point| point.next <= expected).copied();
@@ -205,16 +244,24 @@ impl Tenure {
         point
     }
 
-    /// The broker begins both sequences at 1. If it was not placed, it gets all reports that it has
-    /// not acknowledged.
+    /// The broker begins both sequences at 1. If its position is unknown, it gets all reports that
+    /// it has not acknowledged.
     pub(super) fn reset(&mut self) {
-        let told = if self.is_placed { self.now.told } else { self.mark.acknowledged().told };
-        self.now = Point::first(told);
+        let reported_event = if self.knows_position {
+            self.now.reported_event
+        } else {
+            self.mark.acknowledged().reported_event
+        };
+        self.now = Point::first(reported_event);
         self.require(self.now);
-        let mark = &mut self.mark;
-        (mark.token.1, mark.limit) = (mark.token.1.wrapping_add(1), 1 + RESERVE);
-        (mark.is_recovering, mark.is_reset_owed) = (false, false);
-        (self.goal, self.first, self.doubted, self.after_notice) = ((1, 0), 0, 0, None);
+        self.mark.token.resets = self.mark.token.resets.wrapping_add(1);
+        self.mark.limit = 1 + RESERVE;
+        self.mark.is_recovering = false;
+        self.mark.is_reset_owed = false;
+        self.goal = Goal { next: 1, answered_seq_num: 0 };
+        self.first = 0;
+        self.doubted_below = 0;
+        self.after_notice = None;
     }
 
     /// A connection begins. Its messages wait for a commit, because the broker may have been with a
@@ -228,23 +275,24 @@ impl Tenure {
     /// owner, it may have been with an earlier one in between.
     pub(super) fn on_logon(&mut self, number: u64) {
         if self.mark.is_recovering && self.mark.acknowledged().next <= self.first {
-            (self.doubted, self.goal.1) = (number, number);
+            self.doubted_below = number;
+            self.goal.answered_seq_num = number;
         }
     }
 
     /// An application message has arrived. Returns whether an earlier owner may have answered it.
     pub(super) fn on_request(&mut self, number: u64) -> bool {
-        self.goal.1 = self.goal.1.max(number);
-        number < self.doubted
+        self.goal.answered_seq_num = self.goal.answered_seq_num.max(number);
+        number < self.doubted_below
     }
 
-    /// The journal now ends at `end`. `has_report` and `has_notice` describe its new messages.
-    pub(super) fn on_journaled(&mut self, end: Point, has_report: bool, has_notice: bool) {
-        self.now = if self.is_placed { end } else { Point { next: end.next, ..self.now } };
-        if has_report {
-            self.goal.0 = end.next;
+    /// The journal now ends at `end`. `contents` describes its new messages.
+    pub(super) fn on_journaled(&mut self, end: Point, contents: Contents) {
+        self.now = if self.knows_position { end } else { Point { next: end.next, ..self.now } };
+        if contents.has_report {
+            self.goal.next = end.next;
         }
-        if has_notice {
+        if contents.has_notice {
             self.after_notice = Some(end.next);
         }
     }
@@ -252,7 +300,7 @@ impl Tenure {
     /// Returns whether the broker should acknowledge the journal as it is, by its answer to a
     /// `TestRequest`.
     pub(super) fn begin_probe(&mut self) -> bool {
-        let is_wanted = self.is_placed && self.lacks_goal(self.mark.acknowledged());
+        let is_wanted = self.knows_position && self.lacks_goal(self.mark.acknowledged());
         self.probe = is_wanted.then_some(self.now);
         is_wanted
     }
@@ -261,9 +309,11 @@ impl Tenure {
     pub(super) fn acknowledge(&mut self) {
         let Some(probe) = self.probe.take() else { return };
         for point in self.mark.points.iter_mut().filter(|point| point.next <= probe.next) {
-            *point = Point { told: probe.told.max(point.told), ..probe };
+            *point =
+                Point { reported_event: probe.reported_event.max(point.reported_event), ..probe };
         }
-        self.mark.is_recovering &= probe.next <= self.first || probe.done < self.doubted;
+        self.mark.is_recovering &=
+            probe.next <= self.first || probe.answered_seq_num < self.doubted_below;
         if self.after_notice.take_if(|after| *after <= probe.next).is_some() {
             self.mark.notice = None;
         }
@@ -278,11 +328,11 @@ impl Tenure {
 
     /// See [`Mark::pass_to`]. It spares an idle session's successor the reading of earlier days.
     pub(super) fn pass_to(&mut self, since: u64, event: u64) {
-        if self.is_placed {
+        if self.knows_position {
             self.mark.pass_to(since, event);
             self.mark.serial += 1;
-            if self.now.told >= since {
-                self.now.told = self.now.told.max(event);
+            if self.now.reported_event >= since {
+                self.now.reported_event = self.now.reported_event.max(event);
             }
         }
     }

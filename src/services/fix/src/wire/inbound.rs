@@ -6,6 +6,7 @@ use ironfix_tagvalue::Decoder;
 
 use super::{RejectReason, SOH, TRAILER_BYTES, find, trailer};
 use crate::fields::number_of;
+use crate::tag;
 
 /// Limit on the `BodyLength` of an inbound message.
 const BODY_BYTES_MAX: usize = 128 * 1_024;
@@ -79,15 +80,19 @@ impl<'a> Inbound<'a> {
         let Ok(message) = Decoder::new(frame).with_checksum_validation(false).decode() else {
             return Self::parse_defective(frame);
         };
-        let defect = (message.field_count() > FIELDS_MAX)
-            .then(|| RejectReason::new(99, "the message has more than 4096 fields"));
+        let defect = (message.field_count() > FIELDS_MAX).then(|| {
+            RejectReason::new(RejectReason::OTHER, "the message has more than 4096 fields")
+        });
         Some(Self { message, defect })
     }
 
     /// Reads what it can of a message that the decoder refuses, so that it can be rejected and its
     /// number used up. Otherwise it would be requested again at every logon.
     fn parse_defective(frame: &'a [u8]) -> Option<Self> {
-        let mut defect = RejectReason::new(6, "a data field does not have its stated length");
+        let mut defect = RejectReason::new(
+            RejectReason::INCORRECT_FORMAT,
+            "a data field does not have its stated length",
+        );
         let mut fields = Vec::new();
         for field in frame.strip_suffix(&[SOH])?.split(|byte| *byte == SOH) {
             let equals = field.iter().position(|byte| *byte == b'=')?;
@@ -95,18 +100,23 @@ impl<'a> Inbound<'a> {
             if let Ok(tag) = u32::try_from(tag) {
                 fields.push(FieldRef::new(tag, &field[equals + 1..]));
             } else {
-                defect = RejectReason { ref_tag: Some(tag), ..RejectReason::new(0, "invalid tag") };
+                defect = RejectReason {
+                    ref_tag: Some(tag),
+                    ..RejectReason::new(RejectReason::INVALID_TAG, "invalid tag")
+                };
             }
         }
         let [begin, length, kind] =
-            fields.first_chunk::<3>().filter(|[.., kind]| kind.tag == 35)?;
+            fields.first_chunk::<3>().filter(|[.., kind]| kind.tag == tag::MSG_TYPE)?;
         let kind = kind.as_str().ok().and_then(|kind| MsgType::new(kind).ok());
         if number_of(length.as_bytes())? > BODY_BYTES_MAX as u64 {
-            defect = RejectReason::new(99, "the message is longer than 128 KiB").with_ref_tag(9);
+            defect = RejectReason::new(RejectReason::OTHER, "the message is longer than 128 KiB")
+                .with_ref_tag(tag::BODY_LENGTH);
         } else if kind.is_none() {
-            defect = RejectReason::new(11, "invalid MsgType(35)");
+            defect = RejectReason::new(RejectReason::INVALID_MSG_TYPE, "invalid MsgType(35)");
         }
-        let (kind, begin) = (kind.or_else(|| MsgType::new("?").ok())?, 2..2 + begin.len());
+        let kind = kind.or_else(|| MsgType::new("?").ok())?;
+        let begin = "8=".len().."8=".len() + begin.len();
         let message = RawMessage::new(frame, begin, 0..0, kind, fields.into()).ok()?;
         Some(Self { message, defect: Some(defect) })
     }

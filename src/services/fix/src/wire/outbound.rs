@@ -3,6 +3,7 @@
 use ironfix_core::message::MsgType;
 
 use super::{SOH, trailer};
+use crate::tag;
 
 /// The type and body of a message. The session layer adds header and trailer.
 #[derive(Clone, Debug)]
@@ -57,6 +58,21 @@ pub(crate) struct RejectReason {
 }
 
 impl RejectReason {
+    /// Values of `SessionRejectReason`.
+    pub(crate) const INVALID_TAG: u32 = 0;
+    pub(crate) const REQUIRED_TAG_MISSING: u32 = 1;
+    pub(crate) const TAG_NOT_DEFINED_FOR_MESSAGE: u32 = 2;
+    pub(crate) const TAG_WITHOUT_VALUE: u32 = 4;
+    pub(crate) const VALUE_INCORRECT: u32 = 5;
+    pub(crate) const INCORRECT_FORMAT: u32 = 6;
+    pub(crate) const COMP_ID_PROBLEM: u32 = 9;
+    pub(crate) const SENDING_TIME_ACCURACY: u32 = 10;
+    pub(crate) const INVALID_MSG_TYPE: u32 = 11;
+    pub(crate) const TAG_REPEATED: u32 = 13;
+    pub(crate) const TAG_OUT_OF_ORDER: u32 = 14;
+    pub(crate) const UNSUPPORTED_VERSION: u32 = 18;
+    pub(crate) const OTHER: u32 = 99;
+
     pub(crate) fn new(code: u32, text: impl Into<String>) -> Self {
         Self { code, ref_tag: None, text: text.into() }
     }
@@ -96,8 +112,8 @@ pub(crate) fn push_field(bytes: &mut Vec<u8>, tag: u32, value: &[u8]) {
 pub(crate) fn push_frame(bytes: &mut Vec<u8>, begin_string: &str, parts: &[&[u8]]) {
     let start = bytes.len();
     let length: usize = parts.iter().map(|part| part.len()).sum();
-    push_field(bytes, 8, begin_string.as_bytes());
-    push_field(bytes, 9, digits(length as u64, &mut [0; DIGITS_MAX]));
+    push_field(bytes, tag::BEGIN_STRING, begin_string.as_bytes());
+    push_field(bytes, tag::BODY_LENGTH, digits(length as u64, &mut [0; DIGITS_MAX]));
     for part in parts {
         bytes.extend_from_slice(part);
     }

@@ -8,7 +8,7 @@ use crate::fields::number_of;
 
 /// The messages that the broker has sent and received.
 #[derive(Default)]
-struct Broker {
+struct LossyInitiator {
     /// By `MsgSeqNum` from 1: the `ClOrdID` of an order, or `None` for a session message.
     sent: Vec<Option<usize>>,
     orders: usize,
@@ -17,7 +17,7 @@ struct Broker {
     reports: Vec<usize>,
 }
 
-impl Broker {
+impl LossyInitiator {
     /// The next message, of a type and with a body.
     fn next(&mut self, kind: &str, body: &str) -> String {
         self.sent.push((kind == "D").then_some(self.orders));
@@ -69,7 +69,7 @@ proptest! {
         steps in vec(0..8, 0..60),
         version in prop_oneof![Just(Version::Fix44), Just(Version::Fix50Sp2)],
     ) {
-        let (mut scenario, mut broker) = (Scenario::new(version), Broker::default());
+        let (mut scenario, mut broker) = (Scenario::new(version), LossyInitiator::default());
         broker.log_on(&mut scenario, false);
         for step in steps {
             let order = format!("11={}", broker.orders);

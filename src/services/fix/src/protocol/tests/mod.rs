@@ -26,19 +26,23 @@ impl Memory {
 impl Store for Memory {
     fn append(&self, bytes: &[u8], messages: &[Numbered]) -> io::Result<()> {
         self.check()?;
-        for Numbered { number, kind, place, .. } in messages {
+        for Numbered { number, msg_type: kind, range, .. } in messages {
             assert_eq!(self.last.replace(*number) + 1, *number);
             if is_resent(kind.as_str()) {
-                self.messages.borrow_mut().insert(*number, bytes[place.clone()].to_vec());
+                self.messages.borrow_mut().insert(*number, bytes[range.clone()].to_vec());
             }
         }
         Ok(())
     }
 
-    fn read(&self, numbers: Range<u64>, _bytes_max: usize) -> io::Result<Vec<(u64, Vec<u8>)>> {
+    fn read(&self, numbers: Range<u64>, _bytes_max: usize) -> io::Result<Vec<StoredMessage>> {
         self.check()?;
         let messages = self.messages.borrow();
-        Ok(messages.range(numbers).take(2).map(|(at, bytes)| (*at, bytes.clone())).collect())
+        Ok(messages
+            .range(numbers)
+            .take(2)
+            .map(|(at, bytes)| StoredMessage { number: *at, frame: bytes.clone() })
+            .collect())
     }
 
     fn reset(&self) -> io::Result<()> {
@@ -73,8 +77,8 @@ impl Scenario {
         Self { version, store: Memory::default(), protocol: None, next_in: 1, now }
     }
 
-    fn identity(&self) -> Identity {
-        Identity {
+    fn identity(&self) -> SessionIdentity {
+        SessionIdentity {
             version: self.version,
             milliseconds: false,
             exchange: "RIALTO".into(),
@@ -128,13 +132,14 @@ impl Scenario {
 
     fn send_frame(&mut self, frame: &[u8]) -> &mut Self {
         let Self { protocol: Some(protocol), store, now, .. } = self else { panic!("no logon") };
-        let mut receive: fn(&mut Protocol, &Inbound<'_>, &Memory, Now) -> bool = Protocol::receive;
+        let mut receive: fn(&mut Protocol, &Inbound<'_>, &Memory, Now) -> Received =
+            Protocol::receive;
         let mut next = Some(frame.to_vec());
         while let Some(frame) = next {
             let inbound = Inbound::parse(&frame).unwrap();
-            if receive(protocol, &inbound, store, *now) {
+            if receive(protocol, &inbound, store, *now) == Received::ForApplication {
                 let mut report = OutboundMessage::new(MsgType::ExecutionReport);
-                protocol.send(report.push_str(11, text(&inbound.message, 11).unwrap()), 0, *now);
+                protocol.send(report.push_str(11, text(&inbound.message, 11).unwrap()), *now);
             }
             (next, receive) = (protocol.next_held(), Protocol::receive_next);
         }

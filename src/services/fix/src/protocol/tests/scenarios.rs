@@ -136,7 +136,7 @@ fn a_resend_repeats_reports_and_fills_the_rest() {
         scenario.log_on().send("35=D|34=2|11=a").send("35=1|34=3|112=t");
         let now = scenario.now;
         for kind in ["W", "X", "Y", "y", "h"] {
-            scenario.protocol().send(&OutboundMessage::new(MsgType::new(kind).unwrap()), 0, now);
+            scenario.protocol().send(&OutboundMessage::new(MsgType::new(kind).unwrap()), now);
         }
         scenario.send("35=D|34=4|11=b").send("35=D|34=5|11=c").send("35=1|34=6|112=t").output();
         scenario.wait(1, true).send("35=2|34=7|7=1|16=0").gets(&[
@@ -240,6 +240,6 @@ fn a_failing_journal_sends_nothing_and_loses_no_numbers() {
 fn an_answer_that_is_too_long_is_replaced_and_holds_up_nothing() {
     let mut scenario = Scenario::new(Version::Fix44);
     let (mut long, now) = (OutboundMessage::new(MsgType::ExecutionReport), scenario.now);
-    scenario.log_on().protocol().send(long.push_str(58, &"x".repeat(BODY_BYTES_MAX)), 0, now);
+    scenario.log_on().protocol().send(long.push_str(58, &"x".repeat(BODY_BYTES_MAX)), now);
     scenario.send("35=D|34=2|11=a").gets(&["35=j|34=2|372=8", "35=8|34=3|11=a"]);
 }

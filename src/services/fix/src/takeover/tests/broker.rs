@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use crate::fields::{number_of, value_of};
 
 #[derive(Debug, Default)]
-pub(super) struct Broker {
+pub(super) struct ModelInitiator {
     /// By `MsgSeqNum` from 1: the `ClOrdID` of an order, or `None` for a session message.
     sent: Vec<Option<u64>>,
     /// The last `MsgSeqNum` received in sequence.
@@ -25,7 +25,7 @@ pub(super) struct Broker {
     pub(super) told: BTreeMap<u64, u32>,
 }
 
-impl Broker {
+impl ModelInitiator {
     fn send(&mut self, kind: &str, body: &str) {
         self.sent.push(None);
         self.wire.push_back(format!("35={kind}|34={}|{body}", self.sent.len()));

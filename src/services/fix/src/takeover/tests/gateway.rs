@@ -8,10 +8,12 @@ use std::ops::Range;
 use ironfix_core::message::MsgType;
 
 use crate::fields::{number_of, value_of};
-use crate::protocol::{Identity, Now, Numbered, Protocol, Start, Store, is_resent};
+use crate::protocol::{
+    Now, Numbered, Protocol, Received, SessionIdentity, Start, Store, StoredMessage, is_resent,
+};
 use crate::settings::Version;
 use crate::takeover::mark::{Point, Token};
-use crate::takeover::tenure::{Opening, Tenure};
+use crate::takeover::tenure::{Contents, Opening, Tenure};
 use crate::wire::{Inbound, OutboundMessage};
 
 /// The journal and the files beside it.
@@ -20,7 +22,7 @@ pub(super) struct Disk {
     pub(super) token: Option<Token>,
     pub(super) end: Point,
     messages: BTreeMap<u64, Vec<u8>>,
-    marked_event: u64,
+    poss_resend_through: u64,
 }
 
 #[derive(Debug)]
@@ -57,27 +59,33 @@ impl State {
 impl Store for Journal {
     fn append(&self, bytes: &[u8], messages: &[Numbered]) -> io::Result<()> {
         let state = &mut *self.0.borrow_mut();
-        for Numbered { number, kind, place, event } in messages {
-            let (next, told) = (number + 1, state.disk.end.told.max(*event));
-            state.disk.end = Point { next, told, done: state.done() };
+        for Numbered { number, msg_type: kind, range, event } in messages {
+            let (next, reported_event) = (number + 1, state.disk.end.reported_event.max(*event));
+            state.disk.end = Point { next, reported_event, answered_seq_num: state.done() };
             if is_resent(kind.as_str()) {
-                state.disk.messages.insert(*number, bytes[place.clone()].to_vec());
+                state.disk.messages.insert(*number, bytes[range.clone()].to_vec());
             }
             let has_notice = *kind == MsgType::News;
-            state.tenure.on_journaled(state.disk.end, is_resent(kind.as_str()), has_notice);
+            state.tenure.on_journaled(
+                state.disk.end,
+                Contents { has_report: is_resent(kind.as_str()), has_notice },
+            );
         }
         Ok(())
     }
 
-    fn read(&self, numbers: Range<u64>, _bytes_max: usize) -> io::Result<Vec<(u64, Vec<u8>)>> {
+    fn read(&self, numbers: Range<u64>, _bytes_max: usize) -> io::Result<Vec<StoredMessage>> {
         let messages = &self.0.borrow().disk.messages;
-        Ok(messages.range(numbers).map(|(number, bytes)| (*number, bytes.clone())).collect())
+        Ok(messages
+            .range(numbers)
+            .map(|(number, bytes)| StoredMessage { number: *number, frame: bytes.clone() })
+            .collect())
     }
 
     fn reset(&self) -> io::Result<()> {
         let state = &mut *self.0.borrow_mut();
-        if !state.tenure.awaits_place() {
-            state.given_up = state.disk.end.told;
+        if !state.tenure.awaits_position() {
+            state.given_up = state.disk.end.reported_event;
         }
         state.tenure.reset();
         state.disk.messages.clear();
@@ -91,20 +99,23 @@ impl Store for Journal {
         true
     }
 
-    fn awaits_place(&self) -> bool {
-        self.0.borrow().tenure.awaits_place()
+    fn awaits_position(&self) -> bool {
+        self.0.borrow().tenure.awaits_position()
     }
 
-    fn place(&self, expected: u64) -> io::Result<u64> {
+    fn set_position(&self, expected: u64) -> io::Result<u64> {
         let state = &mut *self.0.borrow_mut();
-        let point = state.tenure.place(expected);
-        (state.disk.end, state.last_processed) = (state.tenure.now(), point.done);
-        Ok(point.done + 1)
+        let point = state.tenure.set_position(expected);
+        (state.disk.end, state.last_processed) = (state.tenure.now(), point.answered_seq_num);
+        Ok(point.answered_seq_num + 1)
     }
 
     fn begin_probe(&self) -> bool {
         let state = &mut *self.0.borrow_mut();
-        state.tenure.on_journaled(Point { done: state.done(), ..state.disk.end }, false, false);
+        state.tenure.on_journaled(
+            Point { answered_seq_num: state.done(), ..state.disk.end },
+            Contents::default(),
+        );
         state.tenure.begin_probe()
     }
 
@@ -148,17 +159,18 @@ impl Gateway {
         }
         if let Some(opening) = self.opening.take() {
             if opening != Opening::Continued {
-                state.disk = Disk { marked_event: events as u64, ..Disk::default() };
+                state.disk = Disk { poss_resend_through: events as u64, ..Disk::default() };
             }
             (state.disk.token, state.disk.end) =
                 (Some(state.tenure.mark().token), state.tenure.now());
-            state.last_processed = state.disk.end.done;
+            state.last_processed = state.disk.end.answered_seq_num;
         }
         state.tenure.on_connection();
         let (next_out, next_in) = (state.disk.end.next, state.last_processed + 1);
         let start = Start { next_out, next_in, is_reset_owed: false, refusal: None };
         let (exchange, broker) = ("RIALTO".into(), "ALFA".into());
-        let identity = Identity { version: Version::Fix44, milliseconds: false, exchange, broker };
+        let identity =
+            SessionIdentity { version: Version::Fix44, milliseconds: false, exchange, broker };
         let inbound = Inbound::parse(logon).unwrap();
         let protocol = Protocol::accept(identity, &inbound.message, start, &self.journal, now);
         if protocol.is_active() {
@@ -174,19 +186,22 @@ impl Gateway {
     pub(super) fn receive(&mut self, frame: Vec<u8>, log: &[u64], refuses: bool, now: Now) {
         let Self { journal, protocol: Some(protocol), horizon, .. } = self else { return };
         let log = &log[..horizon.unwrap_or(log.len())];
-        let mut receive: fn(&mut Protocol, &Inbound<'_>, &Journal, Now) -> bool = Protocol::receive;
+        let mut receive: fn(&mut Protocol, &Inbound<'_>, &Journal, Now) -> Received =
+            Protocol::receive;
         let mut next = Some(frame);
         while let Some(frame) = next {
-            if receive(protocol, &Inbound::parse(&frame).unwrap(), journal, now) {
+            if receive(protocol, &Inbound::parse(&frame).unwrap(), journal, now)
+                == Received::ForApplication
+            {
                 let [number, id] =
                     [34, 11].map(|tag| value_of(&frame, tag).and_then(number_of).unwrap());
                 let state = journal.0.get_mut();
-                let is_doubted = state.tenure.on_request(number);
+                let may_be_answered_elsewhere = state.tenure.on_request(number);
                 if log.contains(&id) {
                     // Its report comes from the log.
-                } else if is_doubted || refuses || state.disk.has_reject(id) {
+                } else if may_be_answered_elsewhere || refuses || state.disk.has_reject(id) {
                     let mut reject = OutboundMessage::new(MsgType::ExecutionReport);
-                    protocol.send(reject.push_uint(11, id), 0, now);
+                    protocol.send(reject.push_uint(11, id), now);
                 } else {
                     state.pending.push_back((number, id));
                 }
@@ -200,15 +215,19 @@ impl Gateway {
 
     /// Journals the reports of at most `count` events.
     pub(super) fn report(&mut self, log: &[u64], count: usize, now: Now) {
-        let Disk { end, marked_event, .. } = self.state().disk;
+        let Disk { end, poss_resend_through, .. } = self.state().disk;
         let events = (1..).zip(&log[..self.horizon.unwrap_or(log.len())]);
         if let Some(protocol) = self.protocol.as_mut().filter(|protocol| protocol.takes_reports()) {
-            for (event, id) in events.filter(|(event, _)| *event > end.told).take(count) {
+            for (event, id) in events.filter(|(event, _)| *event > end.reported_event).take(count) {
                 let mut report = OutboundMessage::new(MsgType::ExecutionReport);
-                if event <= marked_event {
+                if event <= poss_resend_through {
                     report.push_bool(97, true);
                 }
-                protocol.send(report.push_uint(17, event).push_uint(11, *id), event, now);
+                protocol.send_report(
+                    report.push_uint(17, event).push_uint(11, *id),
+                    Some(event),
+                    now,
+                );
             }
         }
         self.flush(now);

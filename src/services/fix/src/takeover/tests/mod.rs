@@ -9,10 +9,10 @@ use std::time::{Duration, Instant};
 
 use rialto_protocol::types::Nanos;
 
-use self::broker::Broker;
+use self::broker::ModelInitiator;
 use self::gateway::{Disk, Gateway};
 use super::mark::{Mark, Notice, Point};
-use super::tenure::{Claim, Opening, RESERVE, Tenure};
+use super::tenure::{Claim, Contents, IntactJournal, Opening, RESERVE, Tenure};
 use crate::fields::time;
 use crate::protocol::Now;
 use crate::wire::{Framed, next_frame, push_frame};
@@ -33,7 +33,7 @@ struct Venue {
     gateways: [Option<Gateway>; HOSTS],
     /// The disks of the hosts whose gateways stand by.
     disks: [Disk; HOSTS],
-    broker: Broker,
+    broker: ModelInitiator,
     /// The host to which the broker is connected, and the messages on their way from it.
     connection: Option<usize>,
     wire: VecDeque<Vec<u8>>,
@@ -51,7 +51,7 @@ impl Venue {
             leader: 0,
             gateways: Default::default(),
             disks: Default::default(),
-            broker: Broker::default(),
+            broker: ModelInitiator::default(),
             connection: None,
             wire: VecDeque::new(),
             claims: 0,
@@ -102,7 +102,7 @@ impl Venue {
         if host == self.leader && self.gateways[host].is_none() {
             self.claims += 1;
             let disk = std::mem::take(&mut self.disks[host]);
-            let journal = disk.token.map(|token| (token, disk.end));
+            let journal = disk.token.map(|token| IntactJournal { token, end: disk.end });
             let claim = Claim { owner: self.claims, generation: 0, journal, start: 0 };
             let claimed = Tenure::claim(self.row.1.as_ref(), claim);
             self.gateways[host] = Some(Gateway::new(claimed, disk, self.row.0));
@@ -269,7 +269,7 @@ impl Venue {
     }
 
     fn check(&self) {
-        let Broker { told, rejected, open, .. } = &self.broker;
+        let ModelInitiator { told, rejected, open, .. } = &self.broker;
         let untold = (self.given_up + 1..=self.log.len() as u64).find(|e| !told.contains_key(e));
         assert_eq!(untold, None, "an event is untold");
         assert_eq!(
@@ -376,15 +376,21 @@ fn a_broker_that_has_lost_acknowledged_messages_gets_a_notice() {
 fn a_new_generation_owes_a_reset_and_a_notice_on_every_host_until_the_broker_has_them() {
     let old = Venue::trading().row.1.unwrap();
     let claim = |owner, journal| Claim { owner, generation: 7, journal, start: 5 };
-    let (first, opening) = Tenure::claim(Some(&old), claim(2, Some((old.token, old.latest()))));
+    let (first, opening) = Tenure::claim(
+        Some(&old),
+        claim(2, Some(IntactJournal { token: old.token, end: old.latest() })),
+    );
     assert_eq!(opening, Opening::TakenOver);
     let (mut second, _) = Tenure::claim(Some(first.mark()), claim(3, None));
     assert!(second.mark().is_reset_owed && second.now() == Point::first(5));
     second.reset();
     let (mut third, _) = Tenure::claim(Some(second.mark()), claim(4, None));
-    assert!(!third.mark().is_reset_owed && third.place(1) == Point::first(5));
+    assert!(!third.mark().is_reset_owed && third.set_position(1) == Point::first(5));
     assert_eq!(third.mark().notice, Some(Notice::Generation));
-    third.on_journaled(Point { next: third.now().next + 2, ..third.now() }, true, true);
+    third.on_journaled(
+        Point { next: third.now().next + 2, ..third.now() },
+        Contents { has_report: true, has_notice: true },
+    );
     assert!(third.begin_probe());
     third.acknowledge();
     assert_eq!(third.mark().notice, None);

@@ -1,0 +1,132 @@
+//! The state that the events of the log have established, as a checkpoint stores it.
+//!
+//! It holds no session and no lock. Its layout may change freely, because a checkpoint is valid
+//! only for the executable that wrote it.
+
+use std::path::PathBuf;
+use std::sync::Arc;
+
+use rialto_broker::ledger::Order;
+use rialto_event_store::checkpoint::Raw;
+use rialto_protocol::types::Nanos;
+use serde::{Deserialize, Serialize};
+
+use super::attendance::Attendance;
+use super::orders::Orders;
+use super::reference::ReferenceData;
+use super::stops::Stops;
+use crate::report::{EventId, ExecId, ExecType, Execution, Stamp};
+use crate::requests::RequestIds;
+use crate::session::Session;
+
+#[derive(Debug, Serialize, Deserialize)]
+pub(crate) struct SavedState {
+    pub(crate) log: LogState,
+    pub(crate) orders: Orders,
+    pub(super) reference: ReferenceData,
+    pub(super) stops: Stops,
+    pub(super) attendance: Attendance,
+}
+
+/// How far the event log has been applied.
+#[derive(Debug, Default, Serialize, Deserialize)]
+pub(crate) struct LogState {
+    /// The sequence of the last event applied; while an event is applied, that of this event.
+    pub(crate) sequence: u64,
+    /// The log time of that event.
+    pub(crate) time: Nanos,
+    /// The node that leads, if a term has begun in the events applied.
+    pub(crate) leader: Option<u32>,
+    /// The trading date, as YYYYMMDD.
+    pub(super) date: u32,
+    generation: u64,
+    /// Oldest first.
+    ended_generations: Vec<EndedGeneration>,
+}
+
+#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
+struct EndedGeneration {
+    generation: u64,
+    /// The sequence of the event that began the next generation.
+    end: u64,
+}
+
+impl SavedState {
+    /// The state before the first event. The ledger spills closed orders to this directory.
+    pub(crate) fn new(spill_directory: PathBuf) -> Self {
+        Self {
+            log: LogState::default(),
+            orders: Orders::new(spill_directory),
+            reference: ReferenceData::default(),
+            stops: Stops::default(),
+            attendance: Attendance::default(),
+        }
+    }
+
+    /// Tells the sessions whether their ports are for order entry or for drop copies.
+    pub(crate) fn tell_port_kinds(&self, sessions: &[Arc<Session>]) {
+        for (index, Raw(port)) in &self.reference.definitions {
+            sessions[*index].access.learn_kind(port);
+        }
+    }
+
+    /// Whether events were skipped that this session needs.
+    pub(crate) fn lacks_orders(&self, session: &Session) -> bool {
+        self.attendance.lacking.contains(&session.index)
+    }
+
+    pub(super) fn begin_date(&mut self, date: u32) {
+        self.log.date = date;
+        self.attendance = Attendance::default();
+        self.orders.begin_date();
+    }
+
+    /// An execution report with the present state of an order.
+    pub(super) fn execution(&self, order: &Order, stamp: Stamp, exec_type: ExecType) -> Execution {
+        let details = self.orders.ledger.find(order.reference).map(|(_, details)| details);
+        Execution {
+            stamp,
+            exec_type,
+            order: self.orders.as_reported(order),
+            conditions: details.map(|details| details.conditions).unwrap_or_default(),
+            protection: details.and_then(|details| details.protection),
+            ord_status: self.orders.ord_status(order),
+            scale: self.reference.scale(order.instrument),
+            ids: RequestIds::default(),
+            copy_of: None,
+            text: "".into(),
+            echo: Vec::new(),
+        }
+    }
+}
+
+impl LogState {
+    /// The state before the first event for a second reading of the same log.
+    pub(super) fn rewound(&self) -> Self {
+        Self {
+            generation: self.generation,
+            ended_generations: self.ended_generations.clone(),
+            ..Self::default()
+        }
+    }
+
+    /// The current event names this generation.
+    pub(super) fn set_generation(&mut self, generation: u64) {
+        if generation != self.generation {
+            let ended = EndedGeneration { generation: self.generation, end: self.sequence };
+            self.ended_generations.push(ended);
+            self.generation = generation;
+        }
+    }
+
+    /// The id of the event with this sequence. A bust may name a fill of an earlier generation.
+    pub(super) fn event_id(&self, event: u64) -> EventId {
+        let ended = self.ended_generations.iter().find(|ended| event < ended.end);
+        EventId { event, generation: ended.map_or(self.generation, |ended| ended.generation) }
+    }
+
+    /// The `ExecID` and `TransactTime` of a report of the current event.
+    pub(super) fn stamp(&self) -> Stamp {
+        Stamp { exec_id: ExecId::Event(self.event_id(self.sequence)), time: self.time }
+    }
+}
