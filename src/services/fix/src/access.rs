@@ -171,7 +171,7 @@ impl Access {
         let credentials = credentials(port, &password);
         let login = spawn_blocking(move || {
             let none = SessionId::new("FIX LOGON").expect("ten characters fit");
-            SessionClient::login_asking(Protocol::Soup, exchange, credentials, none, 0, ANSWER_MAX)
+            SessionClient::login_by(Protocol::Soup, exchange, credentials, none, 0, ANSWER_MAX)
         });
         let login = login.await.map_err(|error| Denial::Unverified(error.to_string()))?;
         let verdict = verdict(login.as_ref().map(|_| ()));

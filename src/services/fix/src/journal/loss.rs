@@ -41,11 +41,7 @@ impl Loss {
 
     /// Replaces the file atomically and durably.
     pub(super) fn write(&self, journal: &Path) -> io::Result<()> {
-        let new = journal.with_extension("loss.new");
-        let mut file = File::create(&new)?;
-        write!(file, "{}\n{}", self.poss_resend_through, self.notice)?;
-        file.sync_all()?;
-        fs::rename(new, journal.with_extension(EXTENSION))?;
-        sync_name(journal)
+        let text = format!("{}\n{}", self.poss_resend_through, self.notice);
+        replace(&journal.with_extension(EXTENSION), UNRESTRICTED, text.as_bytes())
     }
 }

@@ -159,8 +159,8 @@ impl Seat {
     }
 
     pub(crate) fn on_journaled(&self, end: Point, messages: &[Numbered]) {
-        let has_report = messages.iter().any(|message| is_resent(message.kind.as_str()));
-        let has_notice = messages.iter().any(|message| message.kind == MsgType::News);
+        let has_report = messages.iter().any(|message| is_resent(message.msg_type.as_str()));
+        let has_notice = messages.iter().any(|message| message.msg_type == MsgType::News);
         self.with(|tenure| tenure.on_journaled(end, Contents { has_report, has_notice }));
     }
 
