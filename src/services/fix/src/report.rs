@@ -206,6 +206,7 @@ impl BusinessReject {
     /// Values of `BusinessRejectReason`.
     pub(crate) const OTHER: u32 = 0;
     pub(crate) const SYMBOL: u32 = 2;
+    pub(crate) const UNSUPPORTED_MESSAGE_TYPE: u32 = 3;
     pub(crate) const NOT_AVAILABLE: u32 = 4;
 }
 

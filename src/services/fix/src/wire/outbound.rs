@@ -70,6 +70,8 @@ impl RejectReason {
     pub(crate) const INVALID_MSG_TYPE: u32 = 11;
     pub(crate) const TAG_REPEATED: u32 = 13;
     pub(crate) const TAG_OUT_OF_ORDER: u32 = 14;
+    pub(crate) const GROUP_FIELDS_OUT_OF_ORDER: u32 = 15;
+    pub(crate) const GROUP_COUNT_INCORRECT: u32 = 16;
     pub(crate) const UNSUPPORTED_VERSION: u32 = 18;
     pub(crate) const OTHER: u32 = 99;
 
