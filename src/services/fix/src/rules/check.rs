@@ -20,6 +20,19 @@ const HEADER: [u32; 22] = [
     1128,
 ];
 
+/// The tags that may have any value: they are free text, `TransactTime` is not used, and
+/// `TradingSessionID` may be a symbol.
+const FREE_FORM: [u32; 8] = [
+    tag::ACCOUNT,
+    tag::CL_ORD_ID,
+    tag::ORDER_ID,
+    tag::ORIG_CL_ORD_ID,
+    tag::SYMBOL,
+    tag::TEXT,
+    tag::TRANSACT_TIME,
+    tag::TRADING_SESSION_ID,
+];
+
 /// Limit on a value other than `Text`. Answers echo values, and must fit a message.
 const VALUE_BYTES_MAX: usize = 256;
 
@@ -215,10 +228,9 @@ fn value_fault(
     let value = str::from_utf8(value).unwrap_or_default();
     match (tag, value.as_bytes()) {
         (tag::SIDE, [b'A'..=b'G']) if version == Version::Fix42 => Some(RANGE),
-        // Free text; `TransactTime` is not used; `TradingSessionID` may be a symbol.
-        (tag::ACCOUNT | tag::CL_ORD_ID | tag::ORDER_ID | tag::ORIG_CL_ORD_ID | tag::SYMBOL, _)
-        | (tag::TEXT | tag::TRANSACT_TIME | tag::TRADING_SESSION_ID, _)
-        | (tag::SIDE, [b'1'..=b'9' | b'A'..=b'G'])
+
+        _ if FREE_FORM.contains(&tag) => None,
+        (tag::SIDE, [b'1'..=b'9' | b'A'..=b'G'])
         | (tag::HANDL_INST | tag::ORD_TYPE | tag::TIME_IN_FORCE, [b'1'..=b'3'])
         | (tag::TIME_IN_FORCE, [b'0'..=b'7'])
         | (tag::MASS_CANCEL_REQUEST_TYPE, [b'1' | b'7']) => None,
