@@ -13,8 +13,8 @@ SERVICES = ROOT / "src/services"
 # The tables that the reference does not list key by key, and the structs that read them.
 STRUCTS = {
     "host.toml": ("src/config/venue/host.rs", "Host"),
-    "keys.toml": ("src/services/api/src/keys.rs", "File"),
-    "keys.toml [[key]]": ("src/services/api/src/keys.rs", "Entry"),
+    "keys.toml": ("src/services/api/src/auth/keys.rs", "File"),
+    "keys.toml [[key]]": ("src/services/api/src/auth/keys.rs", "Entry"),
     "profile.toml": ("src/services/hw/src/profile.rs", "Profile"),
     "sessions.toml": ("src/services/fix/src/settings.rs", "File"),
     "sessions.toml [[session]]": ("src/services/fix/src/settings.rs", "Entry"),

@@ -5,60 +5,32 @@
 //! It reads a node's event log through shared memory and sends orders as a broker does.
 //! `docs/connecting/api.md` documents the API.
 //!
-//! Modules import in one direction: `serve` starts the `router`, which calls the handlers (`rest`,
-//! `stream`), which use the shared state (`app`), which consists of independent parts.
+//! Modules import in one direction: `commands` starts the `server`, which calls the handlers
+//! (`rest`, `stream`), which use the shared state (`app`), which consists of independent parts.
 
 mod admission;
 mod app;
-mod books;
-mod connections;
-mod day_start;
-mod error;
-mod history;
-mod host_allowlist;
+mod auth;
+mod commands;
+mod databases;
 mod hub;
-mod key_commands;
-mod key_store;
-mod keys;
-mod link;
-mod low_priority;
 mod market;
-mod migrate;
-mod new_key;
-mod number;
-mod onboarding;
-mod open_streams;
-mod openapi;
+mod network;
 mod order_entry;
-mod page;
-mod params;
-mod pending;
-mod proxies;
-mod rate_limit;
-mod rejects;
-mod relay;
-mod reload;
-mod replay;
-mod request_id;
 mod rest;
-mod router;
-mod rows;
-mod serve;
 mod server;
-mod sessions;
-mod settings;
-mod shares;
 mod stream;
-mod tape;
-mod term;
-mod viewers;
 mod views;
+mod wire;
 
 use std::process::ExitCode;
 
 use clap::{Parser, Subcommand};
 use rialto_broker::failure::Failure;
 use rialto_runtime::logging::{LogArgs, fail, queued_stderr};
+
+use crate::commands::{key, link, migrate, serve};
+use crate::server::openapi;
 
 /// Serves the exchange's REST and WebSocket interfaces and its web page.
 #[derive(Debug, Parser)]
@@ -73,9 +45,9 @@ struct Arguments {
 #[derive(Debug, Subcommand)]
 enum Command {
     /// Serve REST, the WebSocket and the web page.
-    Serve(Box<settings::Args>),
+    Serve(Box<serve::args::Args>),
     /// Create, list, renew and revoke API keys.
-    Key(key_commands::Args),
+    Key(key::Args),
     /// Print a link that signs a browser in to the web page.
     Link(link::Args),
     /// Move the keys of a keys file into the venue's log; a step of `rialto migrate`.
@@ -93,7 +65,7 @@ fn main() -> ExitCode {
             .command
         {
             Command::Serve(args) => serve::run(args),
-            Command::Key(args) => key_commands::run(args),
+            Command::Key(args) => key::run(args),
             Command::Link(args) => link::run(args),
             Command::Migrate(args) => migrate::run(args),
             Command::Openapi => openapi::print(),
@@ -112,35 +84,51 @@ mod tests {
     use std::fs;
     use std::path::Path;
 
-    /// The modules, bottom first. A module may import only those that are listed before it.
-    const LAYERS: &str = "number request_id error params rejects keys new_key key_store link \
-        key_commands migrate sessions rate_limit replay term connections proxies relay settings \
-        reload host_allowlist onboarding pending tape shares books day_start market order_entry \
-        history views hub open_streams app viewers rows admission rest stream openapi page router \
-        low_priority server serve main";
+    /// The modules, bottom first. A module may import only those that are listed before it. A
+    /// module that is not listed counts as a part of its parent.
+    const LAYERS: &str = "wire::number wire::request_id wire::error wire::params wire::rejects \
+        wire auth::keys auth::new_key auth::key_store auth::sessions auth::replay auth \
+        network::rate_limit network::connections network::proxies network::relay \
+        network::host_allowlist network::low_priority network market::term market::pending \
+        market::tape market::fair_shares market::books market::day_start market order_entry \
+        databases::onboarding databases::history databases views hub hub::open_streams app \
+        app::reload app::rows admission rest stream::publisher stream server::openapi \
+        server::page server::router server commands::link commands::key commands::migrate \
+        commands::serve::args commands::serve commands main";
+
+    /// The place in [`LAYERS`] of the innermost module that contains `path`.
+    fn rank(path: &str) -> usize {
+        LAYERS.split(' ').position(|layer| layer == path).unwrap_or_else(|| {
+            let (parent, _) = path.rsplit_once("::").unwrap_or_else(|| panic!("{path}: no layer"));
+            rank(parent)
+        })
+    }
+
+    /// The paths that a file imports from this crate.
+    fn imports(text: &str) -> Vec<String> {
+        let mut paths = Vec::new();
+        for rest in text.split("\nuse crate::").skip(1) {
+            let import = rest.split(';').next().unwrap();
+            let (prefix, names) = import.split_once('{').unwrap_or(("", import));
+            let names = names.split([',', '}']).map(str::trim).filter(|name| !name.is_empty());
+            paths.extend(names.map(|name| format!("{prefix}{name}")));
+        }
+        paths
+    }
 
     #[test]
     fn modules_import_in_one_direction() {
-        let rank = |module: &str| {
-            let rank = LAYERS.split(' ').position(|layer| layer == module);
-            rank.unwrap_or_else(|| panic!("{module} is not in LAYERS"))
-        };
-        for entry in fs::read_dir(Path::new(env!("CARGO_MANIFEST_DIR")).join("src")).unwrap() {
-            let path = entry.unwrap().path();
-            let own = rank(path.file_stem().unwrap().to_str().unwrap());
-            let mut files = vec![path];
-            while let Some(file) = files.pop() {
-                if let Ok(entries) = fs::read_dir(&file) {
-                    files.extend(entries.map(|entry| entry.unwrap().path()));
-                    continue;
-                }
-                let text = fs::read_to_string(&file).unwrap();
-                for import in text.lines().filter_map(|line| line.strip_prefix("use crate::")) {
-                    let modules = import.split("::").next().unwrap().split(',');
-                    for module in modules.map(|module| module.trim_matches([' ', '{', '}', ';'])) {
-                        assert!(rank(module) < own, "{} imports {module}", file.display());
-                    }
-                }
+        let source = Path::new(env!("CARGO_MANIFEST_DIR")).join("src");
+        let mut files = vec![source.clone()];
+        while let Some(file) = files.pop() {
+            if let Ok(entries) = fs::read_dir(&file) {
+                files.extend(entries.map(|entry| entry.unwrap().path()));
+                continue;
+            }
+            let module = file.strip_prefix(&source).unwrap().with_extension("");
+            let own = rank(&module.to_str().unwrap().replace('/', "::"));
+            for import in imports(&fs::read_to_string(&file).unwrap()) {
+                assert!(rank(&import) < own, "{} imports {import}", file.display());
             }
         }
     }

@@ -14,8 +14,8 @@ use serde_json::Number;
 
 use super::{EVENTS_PER_MESSAGE, Idle, Message, Outbox, Topic, lost};
 use crate::market::State;
-use crate::number::{decimal, json_number};
 use crate::views::{self, Balance, Execution, Order, Position};
+use crate::wire::number::{decimal, json_number};
 
 /// About the bytes of an order, and of a fill, in JSON.
 const ROW_BYTES: (usize, usize) = (450, 220);

@@ -6,8 +6,8 @@ use rialto_market_data::views::Instrument;
 use rialto_protocol::types::{Nanos, Price, Symbol};
 use serde_json::{Value, json};
 
-use crate::books::Books;
-use crate::number::{Scale, millis};
+use crate::market::books::Books;
+use crate::wire::number::{Scale, millis};
 
 /// The levels as last published.
 #[derive(Debug)]

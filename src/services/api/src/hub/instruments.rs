@@ -7,9 +7,9 @@ use rialto_market_data::views::{Candle, Instrument, Resolution};
 use rialto_protocol::types::{Nanos, Price, Symbol, TickStep};
 use serde_json::{Map, Value, json};
 
-use crate::books::Books;
-use crate::number::{Scale, decimal, json_number, millis};
+use crate::market::books::Books;
 use crate::views::{Indicative, indicative, name, phase, phase_name, previous};
+use crate::wire::number::{Scale, decimal, json_number, millis};
 
 /// Maximum number of instruments; no screen shows more.
 const ROWS_MAX: usize = 60;

@@ -7,6 +7,7 @@ mod book;
 mod ending;
 mod host;
 mod instruments;
+pub(crate) mod open_streams;
 mod outbox;
 mod stats;
 mod tape;
@@ -34,7 +35,7 @@ use tickers::Tickers;
 use tokio_tungstenite::tungstenite::Utf8Bytes;
 pub(crate) use topic::{Channel, Topic};
 
-use crate::books::Books;
+use crate::market::books::Books;
 use crate::views::ticker_of;
 
 /// Maximum trades, orders or fills in one `change`. Some clients refuse messages above 1 MiB.

@@ -13,8 +13,8 @@ use rialto_runtime::counters::{CounterReader, sums};
 use rialto_runtime::sync::lock;
 use serde_json::{Value, json};
 
-use crate::books::Books;
-use crate::number::millis;
+use crate::market::books::Books;
+use crate::wire::number::millis;
 
 /// Seconds of history of the network port's rates.
 const HISTORY: usize = 60;

@@ -5,9 +5,9 @@ use rialto_protocol::types::{MatchNumber, Nanos, Symbol};
 use serde_json::{Value, json};
 
 use super::{EVENTS_PER_MESSAGE, Update};
-use crate::books::Books;
-use crate::number::{Scale, millis};
+use crate::market::books::Books;
 use crate::views::side_name;
+use crate::wire::number::{Scale, millis};
 
 /// Maximum numbers of trades and candles in a snapshot.
 const SNAPSHOT_TRADES: usize = 60;

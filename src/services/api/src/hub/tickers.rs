@@ -6,7 +6,7 @@ use rialto_market_data::views::Instrument;
 use rialto_protocol::types::Symbol;
 use serde_json::{Value, json};
 
-use crate::books::Books;
+use crate::market::books::Books;
 use crate::views::ticker_of;
 
 /// The tickers as last published.

@@ -12,11 +12,11 @@ use utoipa::{IntoParams, ToSchema};
 
 use crate::admission::{Owner, Trader};
 use crate::app::App;
-use crate::error::{ApiError, Problem};
-use crate::history::{PageQuery, RowKind};
-use crate::number::decimal;
-use crate::params::{Params, int63, limit};
+use crate::databases::history::{PageQuery, RowKind};
 use crate::views::{self, Balance, Execution, Position};
+use crate::wire::error::{ApiError, Problem};
+use crate::wire::number::decimal;
+use crate::wire::params::{Params, int63, limit};
 
 /// Default page size.
 const DEFAULT_LIMIT: u16 = 500;

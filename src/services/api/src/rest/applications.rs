@@ -23,10 +23,10 @@ use utoipa::ToSchema;
 
 use self::fields::{is_birth_date, is_country, is_email, is_postal_code};
 use crate::app::App;
-use crate::error::{ApiError, Problem};
-use crate::keys::random_hex;
-use crate::onboarding::{ApplicationStore, unavailable};
-use crate::params::{Body, PathParams};
+use crate::auth::keys::random_hex;
+use crate::databases::onboarding::{ApplicationStore, unavailable};
+use crate::wire::error::{ApiError, Problem};
+use crate::wire::params::{Body, PathParams};
 
 const DOCUMENTS_MAX: usize = 10;
 /// Random bytes in an applicant's secret.

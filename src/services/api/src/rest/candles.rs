@@ -10,9 +10,9 @@ use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
 
 use crate::app::App;
-use crate::error::{ApiError, Problem};
-use crate::number::{Scale, millis, nanos};
-use crate::params::{Params, int63, limit, resolution};
+use crate::wire::error::{ApiError, Problem};
+use crate::wire::number::{Scale, millis, nanos};
+use crate::wire::params::{Params, int63, limit, resolution};
 
 /// Default page size.
 const DEFAULT_LIMIT: u16 = 500;

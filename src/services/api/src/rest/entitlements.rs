@@ -12,9 +12,9 @@ use utoipa::ToSchema;
 use super::account::unknown_account;
 use crate::admission::Owner;
 use crate::app::App;
-use crate::error::{ApiError, Problem};
-use crate::history::behind;
-use crate::number::{decimal, millis};
+use crate::databases::history::behind;
+use crate::wire::error::{ApiError, Problem};
+use crate::wire::number::{decimal, millis};
 
 #[derive(Debug, Serialize, ToSchema)]
 pub(crate) struct Entitlements {

@@ -10,9 +10,9 @@ use utoipa::ToSchema;
 use super::account::unknown_account;
 use crate::admission::Owner;
 use crate::app::App;
-use crate::error::{ApiError, Problem};
-use crate::number::{Scale, decimal};
 use crate::views::{name, previous};
+use crate::wire::error::{ApiError, Problem};
+use crate::wire::number::{Scale, decimal};
 
 #[derive(Debug, Serialize, ToSchema)]
 pub(crate) struct Holdings {

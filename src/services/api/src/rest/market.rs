@@ -15,12 +15,12 @@ use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
 
 use crate::app::App;
-use crate::books::Books;
-use crate::error::{ApiError, Problem, not_live};
-use crate::number::{Scale, decimal, millis};
-use crate::params::{Params, limit};
-use crate::relay::Forwarded;
+use crate::market::books::Books;
+use crate::network::relay::Forwarded;
 use crate::views::{Ticker, name, phase, phase_name, phase_since, ticker_of};
+use crate::wire::error::{ApiError, Problem, not_live};
+use crate::wire::number::{Scale, decimal, millis};
+use crate::wire::params::{Params, limit};
 
 /// Default price levels per side.
 const DEFAULT_DEPTH: u16 = 20;

@@ -15,13 +15,13 @@ use utoipa::{IntoParams, ToSchema};
 use super::orders::{check_port, has_order_in_doubt};
 use crate::admission::{Owner, Trader};
 use crate::app::App;
-use crate::error::{ApiError, Problem};
-use crate::history::{PageQuery, RowKind};
+use crate::databases::history::{PageQuery, RowKind};
 use crate::market::State as MarketState;
+use crate::market::pending::Meant;
 use crate::order_entry::{OrderEntry, OrderRequest};
-use crate::params::{Params, int63, limit};
-use crate::pending::Meant;
 use crate::views::{self, Order};
+use crate::wire::error::{ApiError, Problem};
+use crate::wire::params::{Params, int63, limit};
 
 /// Default page size.
 const DEFAULT_LIMIT: u16 = 100;

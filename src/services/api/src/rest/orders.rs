@@ -15,16 +15,16 @@ use utoipa::{IntoParams, ToSchema};
 use super::terms::{NewOrder, Terms, refusal};
 use crate::admission::{Owner, Trader};
 use crate::app::App;
-use crate::error::{ApiError, Problem};
-use crate::history;
+use crate::databases::history;
 use crate::market::State as MarketState;
-use crate::number::parse;
+use crate::market::fair_shares::Claim;
+use crate::market::pending::{Meant, Outcome, Request};
 use crate::order_entry::{OrderRequest, Reply, unavailable};
-use crate::params::{Body, PathParams};
-use crate::pending::{Meant, Outcome, Request};
-use crate::rejects::rejected;
-use crate::shares::Claim;
 use crate::views::{self, Execution, Order};
+use crate::wire::error::{ApiError, Problem};
+use crate::wire::number::parse;
+use crate::wire::params::{Body, PathParams};
+use crate::wire::rejects::rejected;
 
 /// An accepted order, with its immediate fills.
 #[derive(Debug, Serialize, ToSchema)]

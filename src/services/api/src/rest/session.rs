@@ -15,10 +15,10 @@ use utoipa::ToSchema;
 
 use crate::admission::{Owner, caller};
 use crate::app::App;
-use crate::error::{ApiError, Problem};
-use crate::params::Params;
-use crate::rows;
-use crate::sessions::{Sessions, cookie, set_cookie};
+use crate::app::rows;
+use crate::auth::sessions::{Sessions, cookie, set_cookie};
+use crate::wire::error::{ApiError, Problem};
+use crate::wire::params::Params;
 
 const LINK_MINUTES: u16 = 5;
 

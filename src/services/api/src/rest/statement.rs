@@ -19,10 +19,10 @@ use utoipa::{IntoParams, ToSchema};
 use super::account::unknown_account;
 use crate::admission::Owner;
 use crate::app::App;
-use crate::error::{ApiError, Problem};
-use crate::history::{behind, unavailable};
-use crate::number::{decimal, millis};
-use crate::params::Params;
+use crate::databases::history::{behind, unavailable};
+use crate::wire::error::{ApiError, Problem};
+use crate::wire::number::{decimal, millis};
+use crate::wire::params::Params;
 
 /// A longer statement goes through a temporary file, so that it takes no more memory than this and
 /// a slow client does not keep the database open.

@@ -11,10 +11,10 @@ use rialto_runtime::agent::real_time;
 use serde::Deserialize;
 use utoipa::ToSchema;
 
-use crate::error::ApiError;
 use crate::market::State;
-use crate::number::{Scale, parse};
 use crate::order_entry::OrderRequest;
+use crate::wire::error::ApiError;
+use crate::wire::number::{Scale, parse};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize, ToSchema)]
 #[serde(rename_all = "UPPERCASE")]

@@ -11,11 +11,11 @@ use serde::Deserialize;
 use utoipa::IntoParams;
 
 use crate::app::App;
-use crate::error::{ApiError, Problem};
-use crate::history::RowKind;
-use crate::number::{Scale, millis, nanos};
-use crate::params::{Params, int63, limit};
+use crate::databases::history::RowKind;
 use crate::views::{self, Trade};
+use crate::wire::error::{ApiError, Problem};
+use crate::wire::number::{Scale, millis, nanos};
+use crate::wire::params::{Params, int63, limit};
 
 /// Default page size.
 const DEFAULT_LIMIT: u16 = 100;

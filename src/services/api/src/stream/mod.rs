@@ -2,6 +2,7 @@
 //! incremental updates.
 
 mod output;
+pub(crate) mod publisher;
 mod request;
 
 use std::net::{IpAddr, SocketAddr};
@@ -26,13 +27,14 @@ use tokio_tungstenite::tungstenite::handshake::derive_accept_key;
 use tokio_tungstenite::tungstenite::protocol::{Role, WebSocketConfig};
 use tokio_tungstenite::tungstenite::{Bytes, Error as SocketError, Message};
 
+use crate::admission;
 use crate::app::App;
-use crate::connections::Permit;
-use crate::error::ApiError;
+use crate::auth::sessions;
+use crate::hub::open_streams::Credential;
 use crate::hub::{Ending, Outbox, Topic};
-use crate::open_streams::Credential;
-use crate::rate_limit::Payer;
-use crate::{admission, sessions};
+use crate::network::connections::Permit;
+use crate::network::rate_limit::Payer;
+use crate::wire::error::ApiError;
 
 /// Send timeout; a slower consumer is disconnected.
 const SEND_TIMEOUT: Duration = Duration::from_secs(10);

@@ -19,7 +19,7 @@ use super::{Client, SEND_TIMEOUT, WebSocket};
 use crate::app::App;
 use crate::hub::{Ending, Message, Next, Private};
 use crate::market::Market;
-use crate::viewers::TICK;
+use crate::stream::publisher::TICK;
 
 /// A write takes no further message once it has this size.
 const WRITE_BYTES: usize = 16 << 10;

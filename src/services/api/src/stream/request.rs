@@ -3,10 +3,10 @@
 use rialto_protocol::types::{AccountId, Symbol};
 use serde::Deserialize;
 
-use crate::books::Books;
-use crate::error::ApiError;
 use crate::hub::{Channel, Topic};
-use crate::params;
+use crate::market::books::Books;
+use crate::wire::error::ApiError;
+use crate::wire::params;
 
 /// Maximum subscriptions of one connection.
 const SUBSCRIPTIONS_MAX: usize = 200;

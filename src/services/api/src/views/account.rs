@@ -6,7 +6,7 @@ use utoipa::ToSchema;
 
 use super::previous;
 use crate::market::State;
-use crate::number::decimal;
+use crate::wire::number::decimal;
 
 #[derive(Debug, Serialize, ToSchema)]
 #[serde(rename_all = "camelCase")]

@@ -6,8 +6,8 @@ use rialto_protocol::types::{Phase, Price};
 use serde::Serialize;
 use utoipa::ToSchema;
 
-use crate::books::Books;
-use crate::number::{Scale, decimal, millis};
+use crate::market::books::Books;
+use crate::wire::number::{Scale, decimal, millis};
 
 #[derive(Debug, Serialize, ToSchema)]
 #[serde(rename_all = "camelCase")]

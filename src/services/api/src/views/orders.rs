@@ -9,7 +9,7 @@ use serde::Serialize;
 use utoipa::ToSchema;
 
 use crate::market::State;
-use crate::number::{Scale, decimal, millis};
+use crate::wire::number::{Scale, decimal, millis};
 
 #[derive(Clone, Debug, Serialize, ToSchema)]
 #[serde(rename_all = "camelCase")]

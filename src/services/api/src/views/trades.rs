@@ -8,7 +8,7 @@ use utoipa::ToSchema;
 
 use super::orders::{past_price, past_time};
 use super::side_name;
-use crate::number::{Scale, millis};
+use crate::wire::number::{Scale, millis};
 
 #[derive(Debug, Serialize, ToSchema)]
 #[serde(rename_all = "camelCase")]

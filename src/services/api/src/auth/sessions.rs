@@ -1,0 +1,249 @@
+//! Browser sessions: a sign-in link is exchanged, once, for a cookie. Neither has rights of its
+//! own: each names the key that it came from.
+//!
+//! In a venue each key has a row of the registry with its used links and the hashes of its cookies.
+//! So a session, and its end, outlive a restart and a failover.
+
+use std::collections::HashMap;
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::{Arc, Mutex};
+
+use axum::http::HeaderMap;
+use axum::http::header::COOKIE;
+use rialto_broker::failure::Failure;
+use rialto_control_plane::registry::{Table, Write, Writer};
+use rialto_control_plane::sign_in::{self, MINUTES_MAX, Token};
+use rialto_protocol::types::{AccountId, Nanos};
+use rialto_runtime::agent::real_time;
+use rialto_runtime::sync::lock;
+use rialto_text::hex;
+use serde::{Deserialize, Serialize};
+use sha2::{Digest as _, Sha256};
+
+use crate::auth::key_store::failure;
+use crate::auth::keys::{Grantor, KeyId, Keys, random_hex};
+
+const COOKIE_NAME: &str = "rialto-session";
+const SESSION_SECONDS: u64 = 12 * 3_600;
+/// Maximum sessions per key; a new one evicts the oldest.
+const PER_KEY_MAX: usize = 64;
+const SECRET_BYTES: usize = 32;
+/// Stands for the key of the link that `--sign-in` prints. Its sessions end with the process.
+const OPERATOR: &str = "";
+
+#[derive(Debug)]
+pub(crate) struct Sessions {
+    /// By the id of the key, with the version of those that the registry has.
+    rows: Mutex<HashMap<String, (Option<u64>, Row)>>,
+    /// Held throughout a change.
+    writer: Mutex<Option<Writer>>,
+    /// Whether the venue has the port for these writes, which needs version 4 of the rules.
+    pub(crate) has_port: AtomicBool,
+    /// Without the registry, a link from before this time may have been used at another server.
+    horizon: AtomicU64,
+    /// The account of `--sign-in`, and the secret of its link.
+    operator: (Option<AccountId>, String),
+}
+
+/// The sign-ins of one key.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub(crate) struct Row {
+    key: Option<KeyId>,
+    /// Links that were made up to this time count as used.
+    used_until: u64,
+    /// Oldest first.
+    sessions: Vec<Session>,
+}
+
+#[derive(Clone, Debug, Serialize, Deserialize)]
+struct Session {
+    /// When its link was made, in nanoseconds.
+    link: u64,
+    /// Unix seconds.
+    began: u64,
+    /// The hash of the cookie; empty after the sign-out.
+    hash: String,
+}
+
+impl Sessions {
+    pub(crate) fn new(
+        writer: Option<Writer>,
+        operator: Option<AccountId>,
+    ) -> Result<Self, Failure> {
+        Ok(Self {
+            rows: Mutex::default(),
+            writer: Mutex::new(writer),
+            has_port: AtomicBool::new(false),
+            horizon: real_time().0.into(),
+            operator: (operator, random_hex(SECRET_BYTES)?),
+        })
+    }
+
+    /// The path that `--sign-in` prints.
+    pub(crate) fn operators_link(&self) -> Option<String> {
+        self.operator.0.map(|_| sign_in::path(OPERATOR, &self.operator.1, MINUTES_MAX))
+    }
+
+    /// The signer of a token; `None` unless a valid key has signed it.
+    pub(crate) fn issuer(&self, token: &Token, keys: &Keys) -> Option<Grantor> {
+        if token.key == OPERATOR {
+            return self
+                .operator
+                .0
+                .filter(|_| token.is_signed_by(&self.operator.1))
+                .map(Grantor::Operator);
+        }
+        keys.get(&token.key)?.issuer_of(token)
+    }
+
+    /// Redeems a token for a session; `None` if it is used. This may wait for a commit.
+    pub(crate) fn sign_in(
+        &self,
+        token: &Token,
+        issuer: &Grantor,
+        now: Nanos,
+    ) -> Result<Option<String>, Failure> {
+        let cookie = random_hex(SECRET_BYTES)? + &hex::encode(token.key.as_bytes());
+        let new = Session { link: token.issued.0, began: now.second(), hash: hash(&cookie) };
+        let key = if let Grantor::Key(key) = issuer { Some(KeyId::clone(key)) } else { None };
+        let horizon = if key.is_some() { self.horizon.load(Ordering::Relaxed) } else { 0 };
+        let is_new = self.change(&token.key, |row, is_durable| {
+            if row.key != key {
+                *row = Row { key, ..Row::default() };
+            }
+            let used_until = row.used_until.max(if is_durable { 0 } else { horizon });
+            if new.link <= used_until || row.sessions.iter().any(|it| it.link == new.link) {
+                return false;
+            }
+            let is_old = |it: &&Session| it.began + 60 * u64::from(MINUTES_MAX) < new.began;
+            let old = row.sessions.iter().take_while(is_old).count();
+            for gone in
+                row.sessions.drain(..old.max(usize::from(row.sessions.len() >= PER_KEY_MAX)))
+            {
+                row.used_until = row.used_until.max(gone.link);
+            }
+            row.sessions.push(new);
+            true
+        })?;
+        Ok(is_new.then_some(cookie))
+    }
+
+    /// Ends a session. This may wait for a commit.
+    pub(crate) fn sign_out(&self, session: &str) -> Result<bool, Failure> {
+        let hash = hash(session);
+        self.change(&key_of(session).unwrap_or_default(), |row, _| {
+            row.sessions.iter_mut().find(|it| it.hash == hash).map(|it| it.hash.clear()).is_some()
+        })
+    }
+
+    /// Stores a key's row if `edit` returns true. It also gets whether the registry will have it.
+    fn change(
+        &self,
+        key: &str,
+        edit: impl FnOnce(&mut Row, bool) -> bool,
+    ) -> Result<bool, Failure> {
+        let mut writer = lock(&self.writer);
+        let writer =
+            writer.as_mut().filter(|_| key != OPERATOR && self.has_port.load(Ordering::Relaxed));
+        let (mut version, mut row) = lock(&self.rows).get(key).cloned().unwrap_or_default();
+        if !edit(&mut row, writer.is_some()) {
+            return Ok(false);
+        }
+        if let Some(writer) = writer {
+            version = Some(
+                writer
+                    .write(&Write::store(Table::SESSIONS, key, version.into(), &row))
+                    .map_err(failure)?,
+            );
+        }
+        self.learn(key, version, row);
+        Ok(true)
+    }
+
+    /// Takes a row, unless a later version is known.
+    pub(crate) fn learn(&self, key: &str, version: Option<u64>, row: Row) {
+        let mut rows = lock(&self.rows);
+        if rows.get(key).is_none_or(|known| known.0 <= version) {
+            rows.insert(key.to_owned(), (version, row));
+        }
+    }
+
+    /// The lead has changed. Sessions that only this process knows end, so that none returns which
+    /// was signed out elsewhere.
+    pub(crate) fn forget_local(&self) {
+        self.horizon.store(real_time().0, Ordering::Relaxed);
+        for (_, row) in lock(&self.rows).values_mut().filter(|(version, _)| version.is_none()) {
+            row.sessions.iter_mut().for_each(|session| session.hash.clear());
+        }
+    }
+
+    /// The grantor of the request's session cookie.
+    pub(crate) fn caller(&self, headers: &HeaderMap) -> Option<Grantor> {
+        self.grantor(cookie(headers)?)
+    }
+
+    /// The grantor of a session that has not ended.
+    pub(crate) fn grantor(&self, session: &str) -> Option<Grantor> {
+        let (hash, now, rows) = (hash(session), real_time().second(), lock(&self.rows));
+        let (_, row) = rows.get(&key_of(session)?)?;
+        row.sessions.iter().find(|it| it.hash == hash && now < it.began + SESSION_SECONDS)?;
+        row.key.clone().map(Arc::new).map(Grantor::Key).or(self.operator.0.map(Grantor::Operator))
+    }
+}
+
+fn hash(session: &str) -> String {
+    hex::encode(&Sha256::digest(session)[..16])
+}
+
+fn key_of(session: &str) -> Option<String> {
+    String::from_utf8(hex::decode(session.get(2 * SECRET_BYTES..)?)?).ok()
+}
+
+/// The value of Set-Cookie that gives a browser this session, or takes its session away.
+pub(crate) fn set_cookie(session: Option<&str>, is_secure: bool) -> String {
+    let (session, age) = session.map_or(("", 0), |session| (session, SESSION_SECONDS));
+    let secure = if is_secure { "; Secure" } else { "" };
+    format!("{COOKIE_NAME}={session}; Path=/; Max-Age={age}; HttpOnly; SameSite=Strict{secure}")
+}
+
+/// The session id in a request's cookie.
+pub(crate) fn cookie(headers: &HeaderMap) -> Option<&str> {
+    let cookies = headers.get_all(COOKIE).iter().filter_map(|value| value.to_str().ok());
+    let mut pairs =
+        cookies.flat_map(|value| value.split(';')).filter_map(|pair| pair.trim().split_once('='));
+    pairs.find(|(name, _)| *name == COOKIE_NAME).map(|(_, value)| value)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn sign_in(sessions: &Sessions, link: &str, now: Nanos) -> Option<String> {
+        let token = Token::parse(link.split_once('=')?.1, real_time().max(now))?;
+        sessions.sign_in(&token, &sessions.issuer(&token, &Keys::default())?, now).unwrap()
+    }
+
+    #[test]
+    fn a_link_signs_in_once_and_the_session_lasts_until_it_is_ended_or_old() {
+        let [sessions, other] = [7, 7].map(|it| Sessions::new(None, Some(AccountId(it))).unwrap());
+        let (link, now) = (sessions.operators_link().unwrap(), real_time());
+        assert_eq!(sign_in(&other, &link, now), None);
+        assert_eq!(sign_in(&sessions, &link, now.after(Nanos::from_secs(86_400))), None);
+        let session = sign_in(&sessions, &link, now).unwrap();
+        assert_eq!(sessions.grantor(&session), Some(Grantor::Operator(AccountId(7))));
+        assert!(sessions.sign_out(&session).unwrap());
+        assert_eq!((sessions.grantor(&session), sign_in(&sessions, &link, now)), (None, None));
+        let earlier = now.since(Nanos::from_secs(SESSION_SECONDS));
+        let old = sign_in(&sessions, &sessions.operators_link().unwrap(), earlier).unwrap();
+        assert_eq!(sessions.grantor(&old), None);
+    }
+
+    #[test]
+    fn the_link_of_an_evicted_session_stays_used() {
+        let sessions = Sessions::new(None, Some(AccountId(7))).unwrap();
+        let links = [(); PER_KEY_MAX + 1].map(|()| sessions.operators_link().unwrap());
+        let all = links.each_ref().map(|link| sign_in(&sessions, link, real_time()).unwrap());
+        assert!(sessions.grantor(&all[0]).is_none() && sessions.grantor(&all[1]).is_some());
+        assert_eq!(sign_in(&sessions, &links[0], real_time()), None);
+    }
+}
