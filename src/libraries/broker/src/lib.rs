@@ -9,7 +9,6 @@ pub mod breaks;
 pub mod failure;
 pub mod ledger;
 pub mod levels;
-pub mod network;
 pub mod number;
 pub mod priority;
 pub mod refusal;

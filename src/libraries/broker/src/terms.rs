@@ -37,9 +37,17 @@ pub struct Terms {
     busted: u32,
 }
 
+/// The units in which an instrument trades.
+#[derive(Clone, Copy, Debug)]
+pub struct Increments<'a> {
+    /// Quantities are multiples of this.
+    pub lot: u32,
+    /// The valid prices.
+    pub ticks: Ticks<'a>,
+}
+
 /// Why terms are not sent to the exchange.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Invalid {
     Quantity,
     TooManyShares,
@@ -111,10 +119,10 @@ impl Terms {
         }
     }
 
-    /// Whether an existing order was entered with these terms, whatever a band made of its price,
-    /// and also if its display was raised to `display_min`.
+    /// Whether an existing order was entered with these terms. That is also so if a band has moved
+    /// its price, or if the exchange has raised its displayed quantity to `display_min`.
     #[must_use]
-    pub fn have_made(&self, order: &Order, details: &Details, display_min: u32) -> bool {
+    pub fn matches_existing(&self, order: &Order, details: &Details, display_min: u32) -> bool {
         let is_raised =
             details.max_floor == display_min && (1..display_min).contains(&self.max_floor);
         let asked = Self {
@@ -146,11 +154,13 @@ impl Terms {
         self.waits() || self.wire_time() != TimeInForce::ImmediateOrCancel.byte()
     }
 
+    /// Whether the order waits for an auction or for its stop price.
     fn waits(&self) -> bool {
         self.cross != CONTINUOUS || self.conditions.stop().is_some()
     }
 
-    /// A market order for the day never rests, and OUCH wants to be told so.
+    /// The time in force on the wire. A market order never rests, so OUCH requires it to be
+    /// immediate.
     fn wire_time(&self) -> u8 {
         let is_for_now = self.price == Price::MARKET
             && !self.waits()
@@ -158,13 +168,15 @@ impl Terms {
         if is_for_now { TimeInForce::ImmediateOrCancel.byte() } else { self.time_in_force }
     }
 
+    /// The shares that can still trade.
     const fn open(&self) -> u32 {
         self.quantity.saturating_sub(self.executed)
     }
 
     fn options(&self, rules: Rules, now: Nanos) -> Result<Options, Invalid> {
         let Conditions { stop, expires, last_date } = self.conditions;
-        if (stop.0, last_date) != (0, 0) && !rules.has_conditions() {
+        let has_conditions = stop.0 != 0 || last_date != 0;
+        if has_conditions && !rules.has_conditions() {
             return Err(Invalid::Unsupported(
                 "stop orders and orders that outlive the day need version 4 of the rules",
             ));
@@ -183,10 +195,10 @@ impl Terms {
         })
     }
 
-    /// The new order, without number, id and account.
+    /// The message for a new order. The caller fills in its `UserRefNum`, id and account.
     ///
     /// # Errors
-    /// The rules lack its conditions.
+    /// The rules in force have neither stop orders nor orders that outlive the day.
     pub fn enter(&self, rules: Rules, now: Nanos) -> Result<(Enter, Options), Invalid> {
         let plain = Enter::new(
             UserRefNum::NONE,
@@ -206,56 +218,77 @@ impl Terms {
         Ok((order, self.options(rules, now)?))
     }
 
-    /// The replace of `original`, without numbers and id.
+    /// The message that replaces `original`. The caller fills in both `UserRefNum`s and the id.
     ///
     /// # Errors
-    /// All that can be found in advance: before version 3 an invalid replace cancels its order.
+    /// The exchange would reject the replace. That is checked in advance, because before
+    /// version 3 of the rules an invalid replace cancels its order.
     pub fn replace(
         &self,
         original: &Self,
-        (lot, ticks): (u32, Ticks<'_>),
+        increments: Increments<'_>,
         rules: Rules,
         now: Nanos,
     ) -> Result<(Replace, Options), Invalid> {
-        let (options, total) = (self.options(rules, now)?, Quantity(self.quantity + self.busted));
-        let is_in_lots = |shares: u32| shares.is_multiple_of(lot.max(1));
+        let options = self.options(rules, now)?;
+        let total = Quantity(self.quantity + self.busted);
         // The exchange decides whether the account still has the odd lot that a split has left.
-        let keeps_odd_lot =
-            rules.has_corporate_actions() && is_in_lots(self.open().abs_diff(original.open()));
-        let has_price =
-            if self.price == Price::MARKET { self.waits() } else { ticks.allows(self.price) };
-        let is_concealed = self.display == b'N' || self.max_floor > 0;
-        let faults = [
-            (!(is_in_lots(self.open()) || keeps_odd_lot) || self.open() == 0, Invalid::Quantity),
-            (total > Quantity::MAX, Invalid::TooManyShares),
-            (!has_price, Invalid::Tick),
-        ];
-        let unsupported = [
-            (
-                self.cross != original.cross,
-                "a replace cannot move an order into or out of an auction",
-            ),
-            (
-                self.cross != CONTINUOUS && is_concealed,
-                "an order for an auction cannot be hidden or an iceberg order",
-            ),
-            (!is_in_lots(self.max_floor), "the displayed quantity must be in whole lots"),
-            (
-                options.min_quantity > if self.is_immediate() { self.open() } else { 0 },
-                "a minimum quantity needs an immediate order with at least so many open shares",
-            ),
-            (self.is_post_only && self.is_immediate(), "an immediate order cannot be post-only"),
-        ];
-        let mut all = faults
-            .into_iter()
-            .chain(unsupported.map(|(is, text)| (is, Invalid::Unsupported(text))));
-        let plain = Replace::new(UserRefNum::NONE, UserRefNum::NONE, total, self.price);
+        let keeps_odd_lot = rules.has_corporate_actions()
+            && increments.is_in_lots(self.open().abs_diff(original.open()));
+        if self.open() == 0 || !(increments.is_in_lots(self.open()) || keeps_odd_lot) {
+            return Err(Invalid::Quantity);
+        }
+        if total > Quantity::MAX {
+            return Err(Invalid::TooManyShares);
+        }
+        let is_market = self.price == Price::MARKET;
+        let is_valid_price =
+            if is_market { self.waits() } else { increments.ticks.allows(self.price) };
+        if !is_valid_price {
+            return Err(Invalid::Tick);
+        }
+        self.check_combination(original, &options, increments).map_err(Invalid::Unsupported)?;
         let replace = Replace {
             time_in_force: self.time_in_force,
             display: self.display,
             cl_ord_id: self.note,
-            ..plain
+            ..Replace::new(UserRefNum::NONE, UserRefNum::NONE, total, self.price)
         };
-        all.find(|(is, _)| *is).map_or(Ok((replace, options)), |(_, fault)| Err(fault))
+        Ok((replace, options))
+    }
+
+    /// Checks that the terms of a replace fit each other and the original.
+    fn check_combination(
+        &self,
+        original: &Self,
+        options: &Options,
+        increments: Increments<'_>,
+    ) -> Result<(), &'static str> {
+        if self.cross != original.cross {
+            return Err("a replace cannot move an order into or out of an auction");
+        }
+        let is_concealed = self.display == b'N' || self.max_floor > 0;
+        if self.cross != CONTINUOUS && is_concealed {
+            return Err("an order for an auction cannot be hidden or an iceberg order");
+        }
+        if !increments.is_in_lots(self.max_floor) {
+            return Err("the displayed quantity must be in whole lots");
+        }
+        let min_quantity_max = if self.is_immediate() { self.open() } else { 0 };
+        if options.min_quantity > min_quantity_max {
+            return Err(
+                "a minimum quantity needs an immediate order with at least so many open shares",
+            );
+        }
+        if self.is_post_only && self.is_immediate() {
+            return Err("an immediate order cannot be post-only");
+        }
+        Ok(())
+    }
+}
+
+impl Increments<'_> {
+    fn is_in_lots(&self, shares: u32) -> bool {
+        shares.is_multiple_of(self.lot.max(1))
     }
 }

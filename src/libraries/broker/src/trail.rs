@@ -24,7 +24,7 @@ pub const BATCH_BYTES: u64 = 128 << 10;
 /// in the CPU's caches.
 const POLL: Duration = Duration::from_millis(50);
 
-/// The places of both readers.
+/// The log positions of both readers.
 #[derive(Debug)]
 pub struct Trail {
     /// The freshness of the books.
@@ -40,18 +40,24 @@ impl Trail {
     /// For books with this freshness.
     #[must_use]
     pub fn new(freshness: Arc<Freshness>) -> Self {
-        let (orders, books, has_advanced, thread, failure) = Default::default();
-        Self { freshness, orders, books, has_advanced, thread, failure }
+        Self {
+            freshness,
+            orders: AtomicU64::new(0),
+            books: AtomicU64::new(0),
+            has_advanced: Notify::new(),
+            thread: OnceLock::new(),
+            failure: Mutex::new(None),
+        }
     }
 
-    /// The order side has read this far. Call it before any client can see the events.
+    /// Publishes the log position of the order side. Call it before any client can see the events.
     pub fn lead(&self, orders: &Follower) {
         if !orders.view().is_starting() {
             self.orders.store(orders.events().position().0, Ordering::Release);
         }
     }
 
-    /// The place of the order side, which is never within a day's start.
+    /// The log position of the order side, which is never within a day's start.
     #[must_use]
     pub fn end(&self) -> Position {
         Position(self.orders.load(Ordering::Acquire))
@@ -75,7 +81,7 @@ impl Trail {
         }
     }
 
-    /// The books have applied a batch.
+    /// Publishes the log position of the books after a batch.
     pub fn advance(&self, log: &Reader) {
         self.freshness.note(log.position(), log.committed());
         self.books.store(log.position().0, Ordering::Release);
@@ -105,7 +111,7 @@ impl Trail {
         false
     }
 
-    /// A reader cannot go on.
+    /// Records the error that has stopped a reader.
     pub fn fail(&self, error: ViewError) {
         lock(&self.failure).get_or_insert(error);
     }

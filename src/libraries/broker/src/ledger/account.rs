@@ -1,51 +1,39 @@
-//! An account's day: balances, orders and fills, and the indexes that find them.
+//! An account's day: its balances, its open orders with their holds, and its fills.
 
-use std::collections::{BTreeMap, BTreeSet, HashMap};
+use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Bound;
 
+use rialto_protocol::types::event::Executed;
 use rialto_protocol::types::{
-    AccountStatus, CurrencyId, FirmId, InstrumentId, MatchNumber, Nanos, OrderRef, Price, Quantity,
+    AccountStatus, CurrencyId, FirmId, InstrumentId, Liquidity, MatchNumber, Nanos, OrderRef,
+    Price, Quantity, Side,
 };
 use serde::{Deserialize, Serialize};
 
-use super::Order;
-use super::holds::Held;
+use super::holds::{Held, Hold};
+use super::{Entry, Order, Stamp};
 
-/// An account with its balances, its orders and its executions of the day.
+/// An account with its balances, its open orders and its fills of the day.
 #[derive(Debug, Default, Serialize, Deserialize)]
 pub struct Account {
     /// Its trading status.
     pub status: Option<AccountStatus>,
     /// The firm that it belongs to.
     pub firm: FirmId,
-    /// Cash, in units of the currency.
+    /// Cash, in units of the currency, including the part that open orders hold.
     pub cash: BTreeMap<CurrencyId, i64>,
-    /// Positions, in shares.
+    /// Positions, in shares, including the part that open orders hold.
     pub shares: BTreeMap<InstrumentId, i64>,
-    /// Today's orders, oldest first.
-    pub orders: Vec<OrderRef>,
-    /// Today's fills, oldest first.
+    /// Today's fills that are not spilled yet, oldest first.
     pub fills: Vec<Fill>,
-    /// The index in `fills` of each bust and correction, oldest first.
-    pub amended: Vec<usize>,
-    /// The sequences of those fills, which stay when the fills are spilled.
+    /// The sequences of the busted and corrected fills, in the order of the amendments.
     pub(super) amendments: Vec<u64>,
-    /// The orders that are open. This and the other indexes keep queries from walking the day.
     pub(super) open: BTreeSet<OrderRef>,
-    orders_by_instrument: HashMap<InstrumentId, Vec<OrderRef>>,
-    /// Indexes of `fills`.
-    fills_by_instrument: HashMap<InstrumentId, Vec<usize>>,
-    fills_by_order: BTreeSet<(OrderRef, usize)>,
+    /// The sum of the holds of the orders in `open`.
     pub(super) held: Held,
 }
 
 impl Account {
-    /// Today's orders in one instrument, oldest first.
-    #[must_use]
-    pub fn orders_in(&self, instrument: InstrumentId) -> &[OrderRef] {
-        self.orders_by_instrument.get(&instrument).map_or(&[], Vec::as_slice)
-    }
-
     /// The number of open orders.
     #[must_use]
     pub fn open_count(&self) -> usize {
@@ -53,38 +41,50 @@ impl Account {
     }
 
     /// The open orders with a higher reference than `after`, oldest first.
-    pub fn open_after(&self, after: OrderRef) -> impl Iterator<Item = OrderRef> {
+    pub(super) fn open_after(&self, after: OrderRef) -> impl Iterator<Item = OrderRef> {
         self.open.range((Bound::Excluded(after), Bound::Unbounded)).copied()
     }
 
-    /// Today's fills in one instrument from this index of [`Account::fills`] on.
-    pub fn fills_in(&self, instrument: InstrumentId, first: usize) -> impl Iterator<Item = &Fill> {
-        let indexes = self.fills_by_instrument.get(&instrument).map_or(&[][..], Vec::as_slice);
-        let indexes = &indexes[indexes.partition_point(|index| *index < first)..];
-        indexes.iter().map(|index| &self.fills[*index])
+    /// Lists a new order as open, and holds its cash or shares.
+    pub(super) fn open_order(&mut self, order: &Order, hold: &Hold) {
+        let is_new = self.open.insert(order.reference);
+        assert!(is_new, "order {} is open already", order.reference);
+        self.held.add(order, hold);
     }
 
-    /// The fills of one order from this index of [`Account::fills`] on.
-    pub fn fills_of(&self, order: OrderRef, first: usize) -> impl Iterator<Item = &Fill> {
-        let indexes = self.fills_by_order.range((order, first)..=(order, usize::MAX));
-        indexes.map(|(_, index)| &self.fills[*index])
+    /// Applies `change` to one of the account's orders, and recomputes its hold.
+    pub(super) fn update_order(&mut self, entry: &mut Entry, change: impl FnOnce(&mut Entry)) {
+        self.held.release(&entry.order, &entry.hold);
+        change(entry);
+        self.held.add(&entry.order, &entry.hold);
+        if !entry.order.is_open() {
+            self.open.remove(&entry.order.reference);
+        }
+        if self.open.is_empty() {
+            assert!(self.held.is_empty(), "holds without an open order: {:?}", self.held);
+        }
     }
 
-    pub(super) fn list_order(&mut self, order: &Order) {
-        self.orders.push(order.reference);
-        self.orders_by_instrument.entry(order.instrument).or_default().push(order.reference);
-    }
-
-    pub(super) fn list_fill(&mut self, index: usize) {
-        let Fill { instrument, order, .. } = self.fills[index];
-        self.fills_by_instrument.entry(instrument).or_default().push(index);
-        self.fills_by_order.insert((order, index));
+    /// Records a fill, and moves its cash, its fee and its shares.
+    pub(super) fn settle(&mut self, fill: Fill, notional: i64) {
+        assert!(!fill.quantity.is_zero(), "trade {} has no shares", fill.match_number);
+        assert!(notional >= 0, "trade {} has a negative notional", fill.match_number);
+        let cash = self.cash.entry(fill.currency).or_default();
+        let shares = self.shares.entry(fill.instrument).or_default();
+        if fill.is_buy {
+            *cash -= notional + fill.fee;
+            *shares += i64::from(fill.quantity.0);
+        } else {
+            *cash += notional - fill.fee;
+            *shares -= i64::from(fill.quantity.0);
+        }
+        self.fills.push(fill);
     }
 
     /// Removes the oldest fills from memory.
     pub(super) fn forget_fills(&mut self, count: usize) {
-        (self.fills, self.amended) =
-            (self.fills.get(count..).unwrap_or_default().to_vec(), Vec::new());
+        // The copy frees the capacity that a burst of fills has left.
+        self.fills = self.fills.get(count..).unwrap_or_default().to_vec();
     }
 
     pub(super) fn has_forgotten(&self, fill: &Fill) -> bool {
@@ -126,4 +126,37 @@ pub struct Fill {
     pub is_maker: Option<bool>,
     /// Whether an operator busted the trade.
     pub is_busted: bool,
+}
+
+impl Fill {
+    /// `order` is the first reference of the event's order.
+    pub(super) fn of(
+        event: &Executed,
+        order: OrderRef,
+        instrument: InstrumentId,
+        stamp: Stamp,
+    ) -> Self {
+        Self {
+            sequence: stamp.sequence,
+            match_number: event.match_number,
+            order,
+            instrument,
+            time: stamp.time,
+            is_buy: event.side == Side::Buy.byte(),
+            price: event.price,
+            quantity: event.quantity,
+            fee: event.fee,
+            currency: event.currency,
+            is_maker: is_maker(event.liquidity),
+            is_busted: false,
+        }
+    }
+}
+
+/// Whether a fill's liquidity flag means maker; `None` for an auction fill.
+#[must_use]
+pub fn is_maker(liquidity: u8) -> Option<bool> {
+    let liquidity = Liquidity::from_byte(liquidity);
+    let is_auction = liquidity.is_some_and(|liquidity| liquidity.cross().is_some());
+    (!is_auction).then_some(liquidity != Some(Liquidity::Removed))
 }

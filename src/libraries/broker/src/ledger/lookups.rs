@@ -1,5 +1,5 @@
-//! Finds orders and fills in memory or where they were spilled. While a row is in both places, that
-//! in memory counts.
+//! Finds orders and fills in memory or where they were spilled. If a row is in both places, the one
+//! in memory is current.
 
 use std::ops::Range;
 
@@ -8,7 +8,16 @@ use rialto_protocol::types::{
 };
 
 use super::store::Row;
-use super::{Details, Entry, Fill, Ledger, Order};
+use super::{Details, Entry, Fill, Ledger, Order, ScopedId, Stamp};
+
+/// An order with its details.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct OrderRecord {
+    /// The order.
+    pub order: Order,
+    /// Its less common terms, and its history.
+    pub details: Details,
+}
 
 /// A page of an account's orders or fills.
 #[derive(Clone, Debug)]
@@ -21,9 +30,9 @@ pub struct Selection {
     pub order: Option<OrderRef>,
     /// The page begins after the event with this sequence.
     pub after: u64,
-    /// Log times.
+    /// Only rows with a log time in this range.
     pub times: Range<Nanos>,
-    /// The most rows.
+    /// The maximum number of rows.
     pub limit: usize,
 }
 
@@ -35,8 +44,16 @@ impl Selection {
         Self { account, instrument: None, order: None, after: 0, times, limit: usize::MAX }
     }
 
+    fn has_order(&self, entry: &Entry) -> bool {
+        entry.order.account == self.account && self.has(entry, entry.order.instrument)
+    }
+
+    fn has_fill(&self, fill: &Fill) -> bool {
+        self.has(fill, fill.instrument) && self.order.is_none_or(|order| order == fill.order)
+    }
+
     fn has(&self, row: &impl Row, instrument: InstrumentId) -> bool {
-        let (sequence, time) = row.place();
+        let Stamp { sequence, time } = row.stamp();
         sequence > self.after
             && self.times.contains(&time)
             && self.instrument.is_none_or(|wanted| wanted == instrument)
@@ -44,22 +61,23 @@ impl Selection {
 }
 
 impl Ledger {
-    fn entry(&self, order: OrderRef) -> Option<Entry> {
-        self.orders.get(&order).map(|it| Entry::clone(it)).or_else(|| self.spill.order(order))
-    }
-
     /// Any order of the day.
     #[must_use]
-    pub fn find(&self, order: OrderRef) -> Option<(Order, Details)> {
-        self.entry(order).map(|entry| (entry.order, entry.details))
+    pub fn find(&self, order: OrderRef) -> Option<OrderRecord> {
+        self.entry(order).map(|Entry { order, details, .. }| OrderRecord { order, details })
     }
 
-    /// The last order with this client order id. `owner` is an account or a port, by the [`Scope`].
+    /// The session's last order with this client order id. `owner` is an account or a port,
+    /// according to the [`Scope`](super::Scope).
     #[must_use]
     pub fn find_by_id(&self, owner: u32, id: ClientOrderId) -> Option<Order> {
-        let spilled = || self.spill.newest(|store| store.last_with_id((owner, id)));
-        let order = self.by_client_id.get(&(owner, id)).copied().or_else(spilled);
-        self.entry(order?).filter(|entry| entry.latest.0 > self.day.0).map(|entry| entry.order)
+        let key = ScopedId { owner, id };
+        let spilled = || self.spill.newest(|store| store.last_with_id(key));
+        let reference = self.by_client_id.get(&key).copied().or_else(spilled)?;
+        let entry = self.entry(reference)?;
+        // The ids of an earlier session are free again, unless their order was carried.
+        let is_of_this_session = entry.latest.0 > self.day_start.sequence;
+        is_of_this_session.then_some(entry.order)
     }
 
     /// The latest order in this order's replace chain.
@@ -70,7 +88,8 @@ impl Ledger {
             return Some(order);
         }
         let spilled = || self.spill.newest(|store| store.last_of_chain(first));
-        Some(self.find(self.chains.get(&first).copied().or_else(spilled)?)?.0)
+        let last = self.chains.get(&first).copied().or_else(spilled)?;
+        Some(self.entry(last)?.order)
     }
 
     /// An order's side of a trade.
@@ -82,58 +101,65 @@ impl Ledger {
         order: OrderRef,
     ) -> Option<Fill> {
         let account = self.account(account)?;
-        let in_memory = account.find_fill(number, order).map(|index| account.fills[index]);
-        // A match number is the sequence of the first of a trade's two fills.
-        let mut sides = self.spill.stores.iter().flat_map(|store| store.rows_from(number.0, 2));
-        let is_it = |fill: &Fill| (fill.match_number, fill.order) == (number, order);
-        in_memory.or_else(|| sides.find(is_it)).map(|fill| self.as_amended(fill))
+        let fill = match account.find_fill(number, order) {
+            Some(index) => account.fills[index],
+            None => self.spilled_sides(number).find(|fill| fill.order == order)?,
+        };
+        Some(self.as_amended(fill))
     }
 
-    /// The first reference of the order that a bust or correction names, with its side.
+    /// The first reference of the order that a bust or correction names. `order` and `side` are the
+    /// fields of that event.
     #[must_use]
     pub fn order_of_fill(
         &self,
         account: AccountId,
         number: MatchNumber,
-        (order, side): (OrderRef, u8),
+        order: OrderRef,
+        side: u8,
     ) -> OrderRef {
-        let in_memory = self.account(account).into_iter().flat_map(|it| it.fills.iter().copied());
-        let spilled = self.spill.stores.iter().flat_map(|store| store.rows_from(number.0, 2));
-        let is_it =
-            |fill: &Fill| fill.match_number == number && fill.is_buy == (side == Side::Buy.byte());
-        let traded = self.carried.traded.get(&order);
-        let first = traded.map_or_else(|| self.first_of(order), |it| it.order);
-        if traded.is_some() || self.entry(first).is_some() {
+        if let Some(traded) = self.carried.traded.get(&order) {
+            return traded.order;
+        }
+        let first = self.first_of(order);
+        if self.entry(first).is_some() {
             return first;
         }
-        in_memory.chain(spilled).find(is_it).map_or(order, |fill| fill.order)
+        // A spilled order is not known under its later references, but its fill has the first.
+        let in_memory = self.account(account).into_iter().flat_map(|account| &account.fills);
+        let in_memory = in_memory.filter(|fill| fill.match_number == number).copied();
+        let is_buy = side == Side::Buy.byte();
+        let fill = in_memory.chain(self.spilled_sides(number)).find(|fill| fill.is_buy == is_buy);
+        fill.map_or(order, |fill| fill.order)
     }
 
-    fn as_amended(&self, fill: Fill) -> Fill {
-        *self.amended.get(&fill.sequence).unwrap_or(&fill)
-    }
-
-    /// The selected orders, oldest first.
+    /// The selected open orders, oldest first.
     #[must_use]
-    pub fn select_orders(&self, selection: &Selection, only_open: bool) -> Vec<Order> {
+    pub fn select_open_orders(&self, selection: &Selection) -> Vec<Order> {
         let Some(account) = self.account(selection.account) else { return Vec::new() };
-        let is_selected = |it: &Entry| {
-            it.order.account == selection.account && selection.has(it, it.order.instrument)
-        };
-        let in_memory =
-            |order| self.orders.get(&order).map(Box::as_ref).filter(|it| is_selected(it)).cloned();
-        let open = account.open_after(OrderRef(selection.after)).filter_map(in_memory);
-        let mut found: Vec<_> = open.take(selection.limit).collect();
-        if !only_open {
-            found.extend(self.spill.closed.iter().copied().filter_map(in_memory));
-            let spilled = self.spill.stores.iter().flat_map(|store| store.select(selection));
-            found.extend(
-                spilled.filter(is_selected).map(|it| in_memory(it.order.reference).unwrap_or(it)),
-            );
-            found.sort_by_key(|it| it.order.reference);
-            found.dedup_by_key(|it| it.order.reference);
+        let open = account.open_after(OrderRef(selection.after));
+        let selected = open.filter_map(|order| self.selected_in_memory(selection, order));
+        selected.take(selection.limit).collect()
+    }
+
+    /// The selected orders, open or closed, oldest first.
+    #[must_use]
+    pub fn select_orders(&self, selection: &Selection) -> Vec<Order> {
+        if self.account(selection.account).is_none() {
+            return Vec::new();
         }
-        found.into_iter().take(selection.limit).map(|it| it.order).collect()
+        let in_memory = |order| self.selected_in_memory(selection, order);
+        let mut found = self.select_open_orders(selection);
+        found.extend(self.spill.closed.iter().copied().filter_map(in_memory));
+        for entry in self.spill.stores.iter().flat_map(|store| store.select::<Entry>(selection)) {
+            if selection.has_order(&entry) {
+                found.push(in_memory(entry.order.reference).unwrap_or(entry.order));
+            }
+        }
+        found.sort_by_key(|order| order.reference);
+        found.dedup_by_key(|order| order.reference);
+        found.truncate(selection.limit);
+        found
     }
 
     /// The selected fills, oldest first.
@@ -142,11 +168,9 @@ impl Ledger {
         let Some(account) = self.account(selection.account) else { return Vec::new() };
         let spilled = self.spill.stores.iter().flat_map(|store| store.select(selection));
         let spilled = spilled.filter(|fill| account.has_forgotten(fill));
-        let fills = spilled.chain(account.fills.iter().copied()).filter(|fill: &Fill| {
-            selection.has(fill, fill.instrument)
-                && selection.order.is_none_or(|it| it == fill.order)
-        });
-        fills.take(selection.limit).map(|fill| self.as_amended(fill)).collect()
+        let fills = spilled.chain(account.fills.iter().copied());
+        let selected = fills.filter(|fill| selection.has_fill(fill));
+        selected.take(selection.limit).map(|fill| self.as_amended(fill)).collect()
     }
 
     /// An account's last fills, oldest first.
@@ -161,7 +185,27 @@ impl Ledger {
 
     /// The fills of an account's last busts and corrections, oldest first.
     pub fn last_amended(&self, account: AccountId, count: usize) -> impl Iterator<Item = &Fill> {
-        let all = self.account(account).map_or(&[][..], |it| &it.amendments);
+        let all = self.account(account).map_or(&[][..], |account| &account.amendments);
         all[all.len().saturating_sub(count)..].iter().map(|sequence| &self.amended[sequence])
+    }
+
+    fn entry(&self, order: OrderRef) -> Option<Entry> {
+        let in_memory = self.orders.get(&order).map(|entry| Entry::clone(entry));
+        in_memory.or_else(|| self.spill.order(order))
+    }
+
+    fn selected_in_memory(&self, selection: &Selection, order: OrderRef) -> Option<Order> {
+        let entry = self.orders.get(&order)?;
+        selection.has_order(entry).then(|| entry.order.clone())
+    }
+
+    /// The spilled fills of a trade. Its match number is the sequence of the first of the two.
+    fn spilled_sides(&self, number: MatchNumber) -> impl Iterator<Item = Fill> {
+        let rows = self.spill.stores.iter().flat_map(move |store| store.rows_from(number.0, 2));
+        rows.filter(move |fill: &Fill| fill.match_number == number)
+    }
+
+    fn as_amended(&self, fill: Fill) -> Fill {
+        *self.amended.get(&fill.sequence).unwrap_or(&fill)
     }
 }

@@ -7,6 +7,8 @@ use rialto_protocol::types::{
 };
 use serde::{Deserialize, Serialize};
 
+use super::Stamp;
+
 /// An order.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Order {
@@ -58,9 +60,8 @@ pub struct Order {
     pub successor: OrderRef,
 }
 
-/// The terms and the history of an order that [`Order`] has no fields for.
+/// The less common terms of an order, and its history.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct Details {
     /// The order that it replaced, if any.
     pub predecessor: OrderRef,
@@ -79,7 +80,7 @@ pub struct Details {
     /// Shares of the orders it replaced that were busted before it was entered. The engine counts
     /// them as executed, so [`Order::quantity`] includes them.
     pub busted_before: u32,
-    /// Its stop price and its end, as entered.
+    /// Its stop price and its expiry, as entered.
     pub conditions: Conditions,
     /// Whether this is a stop order that was not triggered.
     pub is_waiting: bool,
@@ -129,7 +130,8 @@ impl Details {
     }
 }
 
-/// Only an immediate order is dead on acceptance, and no cancel follows.
+/// The cancel reason of an order that is dead on acceptance. Only an immediate order can be, and no
+/// `Canceled` event follows.
 fn reason_at_entry(order_state: u8) -> Option<CancelReason> {
     Status::at_entry(order_state).map(|_| CancelReason::ImmediateOrCancel)
 }
@@ -152,21 +154,16 @@ pub enum Status {
 }
 
 impl Order {
-    pub(super) fn accepted(
-        event: &Accepted,
-        header: &EventHeader,
-        sequence: u64,
-        time: Nanos,
-    ) -> Self {
+    pub(super) fn accepted(event: &Accepted, header: &EventHeader, stamp: Stamp) -> Self {
         Self {
-            reference: OrderRef(sequence),
+            reference: OrderRef(stamp.sequence),
             port: header.port,
             channel: event.user_ref_idx,
             number: event.user_ref_num,
             client_id: ClientOrderId::NONE,
             account: event.account,
             instrument: header.instrument,
-            time,
+            time: stamp.time,
             is_buy: event.side == Side::Buy.byte(),
             side: event.side,
             cross: event.cross_type,
@@ -185,20 +182,14 @@ impl Order {
         }
     }
 
-    pub(super) fn replaced_by(
-        &self,
-        event: &Replaced,
-        header: &EventHeader,
-        sequence: u64,
-        time: Nanos,
-    ) -> Self {
+    pub(super) fn replaced_by(&self, event: &Replaced, header: &EventHeader, stamp: Stamp) -> Self {
         Self {
-            reference: OrderRef(sequence),
+            reference: OrderRef(stamp.sequence),
             port: header.port,
             channel: event.user_ref_idx,
             number: event.user_ref_num,
             client_id: ClientOrderId::NONE,
-            time,
+            time: stamp.time,
             price: event.price,
             time_in_force: event.time_in_force,
             min_quantity: event.min_quantity.0,
@@ -209,6 +200,20 @@ impl Order {
             end: Status::at_entry(event.order_state),
             ..*self
         }
+    }
+
+    /// Sets the open quantity. At zero, the order closes with the status `end`.
+    pub(super) fn set_leaves(&mut self, leaves: Quantity, end: Status) {
+        self.leaves = leaves.0;
+        if leaves.is_zero() {
+            self.end = Some(end);
+        }
+    }
+
+    /// Whether the order can still trade.
+    #[must_use]
+    pub const fn is_open(&self) -> bool {
+        self.end.is_none()
     }
 
     /// The executed quantity without busted trades, whose shares do not reopen.
@@ -226,6 +231,11 @@ impl Order {
             None => Status::New,
         }
     }
+}
+
+/// Price times quantity, in the units of [`Order::value`].
+pub(super) fn value(price: Price, quantity: Quantity) -> u128 {
+    u128::from(price.0) * u128::from(quantity.0)
 }
 
 /// The open quantity of an order that was accepted in this OUCH order state.

@@ -10,12 +10,12 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 
 use parking_lot::{Mutex, MutexGuard};
-use rialto_protocol::types::{AccountId, ClientOrderId, InstrumentId, Nanos, OrderRef};
+use rialto_protocol::types::{AccountId, InstrumentId, Nanos, OrderRef};
 use rusqlite::{Connection, OpenFlags, Params};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize, Serializer};
 
-use super::{Entry, Fill, Scope, Selection};
+use super::{Entry, Fill, Scope, ScopedId, Selection, Stamp};
 
 /// The columns of both tables. `parent` is the order of a fill, or the first order of a
 /// replacement's chain. `id` is the client order id with its owner.
@@ -24,62 +24,79 @@ const COLUMNS: &str = "(sequence INTEGER PRIMARY KEY, account, instrument, paren
 /// Begins the names of the files, and of their rollback journals.
 const PREFIX: &str = "closed-orders-";
 
-/// Rows after which a write lets lookups pass.
+/// A write releases the database after this many rows, so that lookups do not wait for all of it.
 const TURN_ROWS: usize = 32;
 
 /// A row of one of the tables.
 pub(super) trait Row: Serialize + DeserializeOwned {
     const TABLE: &str;
 
-    /// The sequence and the log time of its event, which rise together.
-    fn place(&self) -> (u64, Nanos);
+    /// The place of its event in the log.
+    fn stamp(&self) -> Stamp;
 }
 
 impl Row for Entry {
     const TABLE: &str = "orders";
 
-    fn place(&self) -> (u64, Nanos) {
-        (self.order.reference.0, self.order.time)
+    fn stamp(&self) -> Stamp {
+        Stamp { sequence: self.order.reference.0, time: self.order.time }
     }
 }
 
 impl Row for Fill {
     const TABLE: &str = "fills";
 
-    fn place(&self) -> (u64, Nanos) {
-        (self.sequence, self.time)
+    fn stamp(&self) -> Stamp {
+        Stamp { sequence: self.sequence, time: self.time }
     }
+}
+
+/// A fill with its owner.
+pub(super) struct AccountFill {
+    pub(super) account: AccountId,
+    pub(super) fill: Fill,
 }
 
 #[derive(Debug, Deserialize)]
-#[serde(try_from = "(PathBuf, [i64; 2])")]
+#[serde(try_from = "Saved")]
 pub(super) struct Store {
     database: Arc<Mutex<Connection>>,
     path: PathBuf,
+    /// Whether a checkpoint names the file, so that it must outlive this process.
     is_kept: AtomicBool,
 }
 
-/// A checkpoint has the file's name and the last sequence in each table.
+/// A store in a checkpoint: its file, and the last sequence in each table.
+#[derive(Serialize, Deserialize)]
+struct Saved {
+    path: PathBuf,
+    last_order: i64,
+    last_fill: i64,
+}
+
 impl Serialize for Store {
     fn serialize<S: Serializer>(&self, output: S) -> Result<S::Ok, S::Error> {
         self.is_kept.store(true, Relaxed);
-        let last = [Entry::TABLE, Fill::TABLE].map(|table| {
+        let last = |table: &str| {
             let query = format!("SELECT ifnull(max(sequence), 0) FROM {table}");
             self.or_exit(self.database.lock().query_row(&query, [], |row| row.get::<_, i64>(0)))
-        });
-        (&self.path, last).serialize(output)
+        };
+        let path = self.path.clone();
+        Saved { path, last_order: last(Entry::TABLE), last_fill: last(Fill::TABLE) }
+            .serialize(output)
     }
 }
 
-/// Deletes the later rows. An earlier order that was stored later is in the checkpoint's memory,
-/// which hides its row.
-impl TryFrom<(PathBuf, [i64; 2])> for Store {
+/// Deletes the rows after the checkpoint. An earlier order that was stored later is in the
+/// checkpoint's memory, which hides its row.
+impl TryFrom<Saved> for Store {
     type Error = rusqlite::Error;
 
-    fn try_from((path, [order, fill]): (PathBuf, [i64; 2])) -> rusqlite::Result<Self> {
+    fn try_from(Saved { path, last_order, last_fill }: Saved) -> rusqlite::Result<Self> {
         let store = Self::open(path)?;
         store.database.lock().execute_batch(&format!(
-            "DELETE FROM orders WHERE sequence > {order}; DELETE FROM fills WHERE sequence > {fill}"
+            "DELETE FROM orders WHERE sequence > {last_order};
+             DELETE FROM fills WHERE sequence > {last_fill}"
         ))?;
         store.is_kept.store(true, Relaxed);
         Ok(store)
@@ -98,11 +115,11 @@ fn integer(sequence: u64) -> i64 {
     sequence.try_into().unwrap_or(i64::MAX)
 }
 
-fn id_key((owner, id): (u32, ClientOrderId)) -> String {
+fn id_key(ScopedId { owner, id }: ScopedId) -> String {
     format!("{owner} {id}")
 }
 
-/// A store, for another thread.
+/// A handle through which another thread writes to a store.
 pub(super) struct Writer {
     database: Arc<Mutex<Connection>>,
     path: PathBuf,
@@ -114,19 +131,13 @@ impl Writer {
         &self,
         scope: Scope,
         orders: &[Entry],
-        fills: &[(AccountId, Fill)],
+        fills: &[AccountFill],
     ) -> Result<(), String> {
         let mut database = self.database.lock();
         let mut transaction = || {
             database.execute_batch("BEGIN")?;
-            insert(&mut database, orders, |entry @ Entry { order, first, .. }| {
-                let id = (!order.client_id.is_none()).then(|| id_key(scope.id_of(order)));
-                let parent = (*first != order.reference).then_some(*first);
-                (entry, (order.account, order.instrument, parent, id))
-            })?;
-            insert(&mut database, fills, |(account, fill)| {
-                (fill, (*account, fill.instrument, Some(fill.order), None))
-            })?;
+            insert(&mut database, orders, |entry| Columns::of_order(entry, scope))?;
+            insert(&mut database, fills, Columns::of_fill)?;
             Ok::<_, Box<dyn Error>>(database.execute_batch("COMMIT")?)
         };
         transaction().map_err(|error| {
@@ -136,22 +147,55 @@ impl Writer {
     }
 }
 
-/// The [`COLUMNS`] between `sequence` and `value`.
-type Keys = (AccountId, InstrumentId, Option<OrderRef>, Option<String>);
+/// The values of the [`COLUMNS`]. The sequence is that of `value`.
+struct Columns<'a, R> {
+    account: AccountId,
+    instrument: InstrumentId,
+    parent: Option<OrderRef>,
+    id: Option<String>,
+    value: &'a R,
+}
 
-fn insert<T, R: Row>(
+impl<'a> Columns<'a, Entry> {
+    fn of_order(entry: &'a Entry, scope: Scope) -> Self {
+        let order = &entry.order;
+        Self {
+            account: order.account,
+            instrument: order.instrument,
+            parent: (entry.first != order.reference).then_some(entry.first),
+            id: (!order.client_id.is_none()).then(|| id_key(scope.id_of(order))),
+            value: entry,
+        }
+    }
+}
+
+impl<'a> Columns<'a, Fill> {
+    const fn of_fill(AccountFill { account, fill }: &'a AccountFill) -> Self {
+        Self {
+            account: *account,
+            instrument: fill.instrument,
+            parent: Some(fill.order),
+            id: None,
+            value: fill,
+        }
+    }
+}
+
+fn insert<'a, T, R: Row + 'a>(
     database: &mut MutexGuard<'_, Connection>,
-    rows: &[T],
-    split: impl Fn(&T) -> (&R, Keys),
+    rows: &'a [T],
+    columns_of: impl Fn(&'a T) -> Columns<'a, R>,
 ) -> Result<(), Box<dyn Error>> {
-    let (text, mut bytes) =
-        (format!("REPLACE INTO {} VALUES (?, ?, ?, ?, ?, ?)", R::TABLE), [0; 512]);
+    let text = format!("REPLACE INTO {} VALUES (?, ?, ?, ?, ?, ?)", R::TABLE);
+    let mut bytes = [0; 512];
     for turn in rows.chunks(TURN_ROWS) {
         MutexGuard::bump(database);
         let mut statement = database.prepare_cached(&text)?;
-        for (row, (account, instrument, parent, id)) in turn.iter().map(&split) {
-            let (sequence, parent) = (integer(row.place().0), parent.map(|it| integer(it.0)));
-            let value = &*postcard::to_slice(row, &mut bytes)?;
+        for row in turn {
+            let Columns { account, instrument, parent, id, value } = columns_of(row);
+            let sequence = integer(value.stamp().sequence);
+            let parent = parent.map(|order| integer(order.0));
+            let value = &*postcard::to_slice(value, &mut bytes)?;
             statement.execute((sequence, account.0, instrument.0, parent, id, value))?;
         }
     }
@@ -192,7 +236,7 @@ impl Store {
         Ok(store)
     }
 
-    pub(super) fn remove(&self) {
+    pub(super) fn delete_on_drop(&self) {
         self.is_kept.store(false, Relaxed);
     }
 
@@ -205,7 +249,8 @@ impl Store {
         }
     }
 
-    /// Without its rows the gateway would deny orders that exist, and could enter one twice.
+    /// Ends the process if a read has failed. Without its rows the gateway would deny orders that
+    /// exist, and could enter one twice.
     fn or_exit<T>(&self, read: Result<T, impl Display>) -> T {
         read.unwrap_or_else(|error| {
             tracing::error!("{}: {error}; a restart rebuilds the file", self.path.display());
@@ -236,7 +281,7 @@ impl Store {
         self.read("sequence = ?", [integer(order.0)], 1).pop()
     }
 
-    pub(super) fn last_with_id(&self, id: (u32, ClientOrderId)) -> Option<Entry> {
+    pub(super) fn last_with_id(&self, id: ScopedId) -> Option<Entry> {
         self.read("id = ? ORDER BY sequence DESC", [id_key(id)], 1).pop()
     }
 
@@ -264,11 +309,15 @@ impl Store {
 
     /// The sequence after the last row before `time`, by bisection.
     fn first_at<T: Row>(&self, time: Nanos) -> u64 {
-        let (mut low, mut high) = (0, if time == Nanos::ZERO { 0 } else { u64::MAX });
+        if time == Nanos::ZERO {
+            return 0;
+        }
+        let mut low = 0;
+        let mut high = u64::MAX;
         while low < high {
             let middle = u64::midpoint(low, high);
-            match self.rows_from::<T>(middle, 1).pop().map(|row| row.place()) {
-                Some((sequence, at)) if at < time => low = sequence + 1,
+            match self.rows_from::<T>(middle, 1).pop().map(|row| row.stamp()) {
+                Some(stamp) if stamp.time < time => low = stamp.sequence + 1,
                 _ => high = middle,
             }
         }

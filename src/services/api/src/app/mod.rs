@@ -21,14 +21,14 @@ use crate::databases::history::History;
 use crate::databases::onboarding::ApplicationStore;
 use crate::hub::Hub;
 use crate::hub::open_streams::OpenStreams;
-use crate::market::fair_shares::{Claim, Shares, UnderWay};
+use crate::market::fair_shares::{Claim, FairShares, Reservation};
 use crate::market::term::Term;
 use crate::market::{Market, State};
 use crate::network::host_allowlist::HostAllowlist;
 use crate::network::proxies::Proxies;
 use crate::network::rate_limit::RateLimiter;
 use crate::network::relay::Relay;
-use crate::order_entry::{OrderEntry, OrderRequest};
+use crate::order_entry::{OrderEntry, OrderQueue, OrderRequest};
 use crate::wire::error::{ApiError, not_live};
 use crate::wire::number::millis;
 
@@ -38,12 +38,13 @@ pub(crate) struct App {
     pub(crate) market: Arc<Market>,
     pub(crate) hub: Arc<Hub>,
     /// `None` if this server serves market data only.
-    pub(crate) order_entry: Option<OrderEntry>,
+    pub(crate) order_queue: Option<OrderQueue>,
     /// Whether the node beside this server leads; a lone node always does.
     pub(crate) leads: AtomicBool,
-    /// Tells the node whether the server's port can log in.
+    /// Tells the node how far this server's readers lag, and whether its port can log in.
     pub(crate) lags: Lags,
-    /// `None` unless the servers of a cluster act as one.
+    /// Forwards requests to the leader's server; `None` unless this is the server of a venue's
+    /// cluster.
     pub(crate) relay: Option<Relay>,
     /// `None` if this server offers no KYC onboarding.
     pub(crate) applications: Option<ApplicationStore>,
@@ -51,15 +52,15 @@ pub(crate) struct App {
     pub(crate) sessions: Sessions,
     /// The account of `--sign-in`, which trades without a key.
     pub(crate) sign_in: Option<AccountId>,
-    pub(crate) shares: Shares,
+    pub(crate) fair_shares: FairShares,
     /// Limits HTTP requests.
     pub(crate) rate_limiter: RateLimiter,
     /// Limits the messages of WebSocket clients, apart from requests, so that subscribing never
     /// delays a cancel.
     pub(crate) message_limiter: RateLimiter,
     pub(crate) streams: OpenStreams,
-    /// Runs the streams.
-    pub(crate) viewers: Handle,
+    /// Runs the WebSockets, on other threads than the requests.
+    pub(crate) stream_runtime: Handle,
     pub(crate) access: Arc<ClientAccess>,
     pub(crate) proxies: Proxies,
     pub(crate) hosts: HostAllowlist,
@@ -83,7 +84,7 @@ impl App {
     /// Whether this server can send orders to the exchange now.
     pub(crate) fn accepts_orders(&self) -> bool {
         let state = self.market.read();
-        self.order_entry.as_ref().is_some_and(OrderEntry::is_up)
+        self.order_queue.as_ref().is_some_and(OrderQueue::is_up)
             && self.market.is_live()
             // At night a session is up only to cancel parked orders.
             && !state.is_day_over()
@@ -95,33 +96,36 @@ impl App {
         &self,
         state: &State,
         claim: Claim,
-    ) -> Result<Option<UnderWay<'_>>, ApiError> {
+    ) -> Result<Option<Reservation<'_>>, ApiError> {
         let is_other = |other| other != claim.account && state.ledger.account(other).is_some();
         let is_alone = || !self.sign_in.is_some_and(is_other) && !self.keys.any_trader(is_other);
-        self.shares.claim(&state.limits, claim, Instant::now(), is_alone)
+        self.fair_shares.claim(&state.limits, claim, Instant::now(), is_alone)
     }
 
     pub(crate) fn history(&self) -> Result<&History, ApiError> {
         History::required(self.history.as_ref())
     }
 
-    /// Waits until the market's state has all that the cluster had committed at the call. A leader
-    /// that hangs may have a successor, whose server takes orders; its own server fails here.
+    /// Waits until the market's state has all that the cluster had committed at the call. This fails
+    /// on a deposed leader that has not noticed it yet, whose successor may have further orders.
     pub(crate) async fn read_barrier(&self, term: Term) -> Result<(), ApiError> {
-        // Between two days there may be no session, but a successor may have begun the next day.
+        // At night there may be no OUCH session, but a new leader may have begun the next day.
         let is_day_over = self.market.read().is_day_over();
-        // The node ends the session of a stopped firm that sends many barriers.
-        let spares_barrier =
+        // The node ends the session of a stopped firm that sends many barriers, so such a firm sends
+        // one only to resolve a request in doubt.
+        let avoids_barrier =
             self.market.is_firm_stopped() && self.market.pending().in_doubt().is_empty();
-        if is_day_over || spares_barrier {
+        if is_day_over || avoids_barrier {
             return self.market.await_commit().await;
         }
-        let passed = self.order_entry(term)?.submit(OrderRequest::Read).await;
-        passed.map(drop).map_err(|_| not_live())
+        let order_entry = self.order_entry(term)?;
+        order_entry.submit(OrderRequest::Barrier).await.map_err(|_| not_live())?;
+        Ok(())
     }
 
-    pub(crate) fn order_entry(&self, term: Term) -> Result<OrderEntry, ApiError> {
-        self.order_entry.as_ref().map(|entry| entry.in_term(term)).ok_or_else(|| {
+    /// Order entry for a request that was admitted in this term.
+    pub(crate) fn order_entry(&self, term: Term) -> Result<OrderEntry<'_>, ApiError> {
+        self.order_queue.as_ref().map(|queue| queue.in_term(term)).ok_or_else(|| {
             let message = "this server serves market data only and accepts no orders";
             ApiError::new(StatusCode::SERVICE_UNAVAILABLE, "NO_TRADING_HERE", message)
         })

@@ -131,7 +131,8 @@ impl Rows {
     }
 
     fn apply(&mut self, events: &mut Events<Unread>) {
-        let (keys, mut failure) = (&self.app.keys, None);
+        let keys = &self.app.keys;
+        let mut failure = None;
         for id in std::mem::take(&mut events.projection.keys) {
             let row = events.rows().get::<ApiKey>(Table::API_KEYS, &id);
             keys.set_row(&id, row.as_ref().ok().and_then(|row| Some(&row.as_ref()?.value)));

@@ -105,6 +105,14 @@ pub(crate) struct KeysFile {
     unsettled_polls: u8,
 }
 
+/// A keys file as it was loaded.
+#[derive(Debug, Default)]
+struct Contents {
+    keys: ById,
+    /// Whether the file is the marker that `rialto api migrate` leaves.
+    is_marker: bool,
+}
+
 /// A file's inode, size and status change time, or why it has none. Unlike the modification time,
 /// the status change time also follows `chmod` and `cp -p`.
 type Version = Result<(u64, u64, i64, i64), ErrorKind>;
@@ -248,9 +256,10 @@ impl Keys {
         self.read().is_migrated
     }
 
-    fn replace(&self, (keys, is_marker): (ById, bool)) {
+    fn replace(&self, contents: Contents) {
         let mut sources = self.write();
-        (sources.file, sources.is_migrated) = (keys, sources.is_migrated || is_marker);
+        sources.file = contents.keys;
+        sources.is_migrated |= contents.is_marker;
     }
 
     fn read(&self) -> RwLockReadGuard<'_, Sources> {
@@ -282,16 +291,17 @@ impl KeysFile {
             self.unsettled_polls += 1;
             return;
         }
-        (self.loaded, self.unsettled_polls) = (now, 0);
+        self.loaded = now;
+        self.unsettled_polls = 0;
         let path = self.path.display();
         if matches!(now, Err(ErrorKind::NotFound | ErrorKind::NotADirectory)) {
-            keys.replace((ById::new(), false));
+            keys.replace(Contents::default());
             tracing::warn!("{path}: the file was deleted, which revokes all its API keys");
             return;
         }
         match load(&self.path) {
             Ok(loaded) => {
-                let count = loaded.0.len();
+                let count = loaded.keys.len();
                 keys.replace(loaded);
                 tracing::info!("{path}: reloaded {count} API keys");
             }
@@ -305,15 +315,15 @@ fn version(path: &Path) -> Version {
     Ok((file.ino(), file.len(), file.ctime(), file.ctime_nsec()))
 }
 
-/// The file's keys, and whether it is a marker.
-fn load(path: &Path) -> Result<(ById, bool), Failure> {
-    let keys = read(path).and_then(|text| Ok((parse(&text)?, marker(&text).is_some())));
-    let (mut keys, is_marker) = keys.map_err(|why| Failure::File { path: path.to_owned(), why })?;
+fn load(path: &Path) -> Result<Contents, Failure> {
+    let invalid = |why| Failure::File { path: path.to_owned(), why };
+    let text = read(path).map_err(invalid)?;
+    let mut keys = parse(&text).map_err(invalid)?;
     // Not an error, which would keep the file's other keys from working.
     if keys.extract_if(|_, key| key.id.account.is_none()).count() > 0 {
         tracing::warn!("{}: keys for account 0 are ignored; remove them", path.display());
     }
-    Ok((keys, is_marker))
+    Ok(Contents { keys, is_marker: marker(&text).is_some() })
 }
 
 /// The text of a keys file that is private enough.
@@ -332,7 +342,8 @@ pub(crate) fn entries(text: &str) -> Result<Vec<ApiKey>, String> {
     let File { key, .. } = toml::parse_secret(text)?;
     let row = |Entry { id, secret, account, scopes, networks, suspended }| {
         let mut row = ApiKey::new(id, secret, account, scopes.contains(&Scope::Trade));
-        (row.networks, row.suspended) = (networks, suspended);
+        row.networks = networks;
+        row.suspended = suspended;
         row.secret.take_if(|_| scopes.is_empty());
         row
     };
@@ -453,7 +464,7 @@ mod tests {
     #[test]
     fn a_file_of_a_release_opens_without_its_key_for_account_0() {
         let keys =
-            load(keys_file(include_str!("../../tests/released-keys.toml")).path()).unwrap().0;
+            load(keys_file(include_str!("../../tests/released-keys.toml")).path()).unwrap().keys;
         let callers = keys.values().map(|key| key.caller(HERE).unwrap());
         let mut rights: Vec<_> = callers.map(|c| (c.account.0, c.may_trade)).collect();
         rights.sort_unstable();

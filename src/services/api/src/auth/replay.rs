@@ -1,8 +1,9 @@
 //! Replay protection: a signature is accepted once. All times are Unix milliseconds.
 
-use rialto_runtime::sync::lock;
 use std::collections::{BTreeMap, HashSet};
 use std::sync::Mutex;
+
+use rialto_runtime::sync::lock;
 
 /// The longest validity of a signature after its timestamp. `X-RECV-WINDOW` is not signed, so every
 /// signature is remembered this long.
@@ -48,22 +49,29 @@ impl ReplayCache {
     /// Records a signature with the timestamp `time`.
     pub(crate) fn record(&self, signature: &[u8; 32], time: u64, now: u64) -> Use {
         let mut used = lock(&self.0);
-        let Used { by_second, count, count_max, horizon } = &mut *used;
-        while let Some(oldest) = by_second.first_entry() {
-            let end = (oldest.key() + 1) * SECOND;
-            if end + WINDOW_MAX > now && count < count_max {
-                break;
-            }
-            *count -= oldest.remove().len();
-            // This also keeps the evicted signatures out if the clock is set back.
-            *horizon = end.max(*horizon);
-        }
+        used.evict(now);
         let prefix = u128::from_le_bytes(signature.as_chunks().0[0]);
-        if !by_second.entry(time / SECOND).or_default().insert(prefix) {
+        if !used.by_second.entry(time / SECOND).or_default().insert(prefix) {
             return Use::Repeated;
         }
-        *count += 1;
-        if time < *horizon { Use::Unknown } else { Use::First }
+        used.count += 1;
+        if time < used.horizon { Use::Unknown } else { Use::First }
+    }
+}
+
+impl Used {
+    /// Forgets the signatures that have expired, and the oldest others while the cache is full.
+    fn evict(&mut self, now: u64) {
+        while let Some(oldest) = self.by_second.first_entry() {
+            let end = (oldest.key() + 1) * SECOND;
+            let has_expired = end + WINDOW_MAX <= now;
+            if !has_expired && self.count < self.count_max {
+                break;
+            }
+            self.count -= oldest.remove().len();
+            // This also keeps the evicted signatures out if the clock is set back.
+            self.horizon = self.horizon.max(end);
+        }
     }
 }
 

@@ -33,16 +33,25 @@ const OPERATOR: &str = "";
 
 #[derive(Debug)]
 pub(crate) struct Sessions {
-    /// By the id of the key, with the version of those that the registry has.
-    rows: Mutex<HashMap<String, (Option<u64>, Row)>>,
+    /// By the id of the key.
+    rows: Mutex<HashMap<String, VersionedRow>>,
     /// Held throughout a change.
     writer: Mutex<Option<Writer>>,
     /// Whether the venue has the port for these writes, which needs version 4 of the rules.
     pub(crate) has_port: AtomicBool,
     /// Without the registry, a link from before this time may have been used at another server.
     horizon: AtomicU64,
-    /// The account of `--sign-in`, and the secret of its link.
-    operator: (Option<AccountId>, String),
+    /// The account of `--sign-in`.
+    operator: Option<AccountId>,
+    /// Signs the link that `--sign-in` prints.
+    operator_secret: String,
+}
+
+#[derive(Clone, Debug, Default)]
+struct VersionedRow {
+    /// The row's version in the registry; `None` if only this process has the row.
+    version: Option<u64>,
+    row: Row,
 }
 
 /// The sign-ins of one key.
@@ -75,23 +84,21 @@ impl Sessions {
             writer: Mutex::new(writer),
             has_port: AtomicBool::new(false),
             horizon: real_time().0.into(),
-            operator: (operator, random_hex(SECRET_BYTES)?),
+            operator,
+            operator_secret: random_hex(SECRET_BYTES)?,
         })
     }
 
     /// The path that `--sign-in` prints.
     pub(crate) fn operators_link(&self) -> Option<String> {
-        self.operator.0.map(|_| sign_in::path(OPERATOR, &self.operator.1, MINUTES_MAX))
+        self.operator.map(|_| sign_in::path(OPERATOR, &self.operator_secret, MINUTES_MAX))
     }
 
     /// The signer of a token; `None` unless a valid key has signed it.
     pub(crate) fn issuer(&self, token: &Token, keys: &Keys) -> Option<Grantor> {
         if token.key == OPERATOR {
-            return self
-                .operator
-                .0
-                .filter(|_| token.is_signed_by(&self.operator.1))
-                .map(Grantor::Operator);
+            let account = self.operator?;
+            return token.is_signed_by(&self.operator_secret).then_some(Grantor::Operator(account));
         }
         keys.get(&token.key)?.issuer_of(token)
     }
@@ -115,14 +122,7 @@ impl Sessions {
             if new.link <= used_until || row.sessions.iter().any(|it| it.link == new.link) {
                 return false;
             }
-            let is_old = |it: &&Session| it.began + 60 * u64::from(MINUTES_MAX) < new.began;
-            let old = row.sessions.iter().take_while(is_old).count();
-            for gone in
-                row.sessions.drain(..old.max(usize::from(row.sessions.len() >= PER_KEY_MAX)))
-            {
-                row.used_until = row.used_until.max(gone.link);
-            }
-            row.sessions.push(new);
+            row.add(new);
             true
         })?;
         Ok(is_new.then_some(cookie))
@@ -145,16 +145,14 @@ impl Sessions {
         let mut writer = lock(&self.writer);
         let writer =
             writer.as_mut().filter(|_| key != OPERATOR && self.has_port.load(Ordering::Relaxed));
-        let (mut version, mut row) = lock(&self.rows).get(key).cloned().unwrap_or_default();
+        let VersionedRow { mut version, mut row } =
+            lock(&self.rows).get(key).cloned().unwrap_or_default();
         if !edit(&mut row, writer.is_some()) {
             return Ok(false);
         }
         if let Some(writer) = writer {
-            version = Some(
-                writer
-                    .write(&Write::store(Table::SESSIONS, key, version.into(), &row))
-                    .map_err(failure)?,
-            );
+            let write = Write::store(Table::SESSIONS, key, version.into(), &row);
+            version = Some(writer.write(&write).map_err(failure)?);
         }
         self.learn(key, version, row);
         Ok(true)
@@ -163,17 +161,19 @@ impl Sessions {
     /// Takes a row, unless a later version is known.
     pub(crate) fn learn(&self, key: &str, version: Option<u64>, row: Row) {
         let mut rows = lock(&self.rows);
-        if rows.get(key).is_none_or(|known| known.0 <= version) {
-            rows.insert(key.to_owned(), (version, row));
+        if rows.get(key).is_none_or(|known| known.version <= version) {
+            rows.insert(key.to_owned(), VersionedRow { version, row });
         }
     }
 
-    /// The lead has changed. Sessions that only this process knows end, so that none returns which
-    /// was signed out elsewhere.
+    /// Ends the sessions that only this process knows. Call it when the leader changes, because they
+    /// may be signed out at another server meanwhile.
     pub(crate) fn forget_local(&self) {
         self.horizon.store(real_time().0, Ordering::Relaxed);
-        for (_, row) in lock(&self.rows).values_mut().filter(|(version, _)| version.is_none()) {
-            row.sessions.iter_mut().for_each(|session| session.hash.clear());
+        for local in lock(&self.rows).values_mut().filter(|known| known.version.is_none()) {
+            for session in &mut local.row.sessions {
+                session.hash.clear();
+            }
         }
     }
 
@@ -184,10 +184,32 @@ impl Sessions {
 
     /// The grantor of a session that has not ended.
     pub(crate) fn grantor(&self, session: &str) -> Option<Grantor> {
-        let (hash, now, rows) = (hash(session), real_time().second(), lock(&self.rows));
-        let (_, row) = rows.get(&key_of(session)?)?;
-        row.sessions.iter().find(|it| it.hash == hash && now < it.began + SESSION_SECONDS)?;
-        row.key.clone().map(Arc::new).map(Grantor::Key).or(self.operator.0.map(Grantor::Operator))
+        let hash = hash(session);
+        let now = real_time().second();
+        let rows = lock(&self.rows);
+        let row = &rows.get(&key_of(session)?)?.row;
+        let is_valid = |known: &Session| known.hash == hash && now < known.began + SESSION_SECONDS;
+        if !row.sessions.iter().any(is_valid) {
+            return None;
+        }
+        match &row.key {
+            Some(key) => Some(Grantor::Key(Arc::new(key.clone()))),
+            None => self.operator.map(Grantor::Operator),
+        }
+    }
+}
+
+impl Row {
+    /// Adds a session. It evicts the sessions whose links have expired, and if the row is full, at
+    /// least the oldest. Their links stay used.
+    fn add(&mut self, new: Session) {
+        let has_expired = |old: &&Session| old.began + 60 * u64::from(MINUTES_MAX) < new.began;
+        let expired = self.sessions.iter().take_while(has_expired).count();
+        let excess = usize::from(self.sessions.len() >= PER_KEY_MAX);
+        for evicted in self.sessions.drain(..expired.max(excess)) {
+            self.used_until = self.used_until.max(evicted.link);
+        }
+        self.sessions.push(new);
     }
 }
 
@@ -195,6 +217,7 @@ fn hash(session: &str) -> String {
     hex::encode(&Sha256::digest(session)[..16])
 }
 
+/// The id of the key that a session came from. It follows the cookie's random part.
 fn key_of(session: &str) -> Option<String> {
     String::from_utf8(hex::decode(session.get(2 * SECRET_BYTES..)?)?).ok()
 }

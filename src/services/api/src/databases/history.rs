@@ -157,7 +157,8 @@ impl History {
             return Err(unavailable("too many concurrent history queries"));
         };
         let database = self.database.clone();
-        let (log, foreign) = (self.market.read().events(), Arc::clone(&self.foreign));
+        let log = self.market.read().events().clone();
+        let foreign = Arc::clone(&self.foreign);
         let query = move || {
             // One connection per query, so that no state leaks between queries.
             let mut reports = Reports::open(&database)?;
@@ -249,13 +250,13 @@ impl PageQuery {
         kind: RowKind,
         convert: fn(&Record<'_>) -> T,
     ) -> Result<HistoryPage<T>, ApiError> {
-        let (today, is_known) = {
+        let (day_start, is_known) = {
             let state = market.read();
-            (state.ledger.day(), state.ledger.account(self.account).is_some())
+            (state.ledger.day_start(), state.ledger.account(self.account).is_some())
         };
-        let (today, day_start) = today;
+        let today = day_start.sequence;
         let events = self.after + 1..today;
-        let is_earlier = self.reaches_before(day_start)
+        let is_earlier = self.reaches_before(day_start.time)
             || (self.start.is_none()
                 && self.order.is_some_and(|order| (1..today).contains(&order)));
         let is_carried = |order| market.read().ledger.find(OrderRef(order)).is_some();
@@ -286,7 +287,8 @@ pub(crate) async fn order<T: Send + 'static>(
 ) -> Result<Option<T>, ApiError> {
     let may_exist = {
         let state = market.read();
-        state.ledger.account(account).is_some() && (1..state.ledger.day().0).contains(&number)
+        state.ledger.account(account).is_some()
+            && (1..state.ledger.day_start().sequence).contains(&number)
     };
     let Some(history) = history.filter(|_| may_exist) else { return Ok(None) };
     let past = Past {
@@ -328,7 +330,7 @@ impl<T> HistoryPage<T> {
         today: impl Iterator<Item = (u64, T)>,
         limit: usize,
     ) -> Result<(Vec<T>, Option<String>), ApiError> {
-        if state.ledger.day().0 != self.today {
+        if state.ledger.day_start().sequence != self.today {
             return Err(unavailable("the trading day changed during the request; retry it"));
         }
         // A carried order is in both, and today's row is the newer.

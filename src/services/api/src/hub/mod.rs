@@ -4,7 +4,7 @@
 
 mod accounts;
 mod book;
-mod ending;
+mod close_reason;
 mod host;
 mod instruments;
 pub(crate) mod open_streams;
@@ -17,14 +17,14 @@ mod topic;
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
 
+pub(crate) use accounts::AccountMessage;
 use accounts::Accounts;
-pub(crate) use accounts::Private;
 use book::Levels;
-pub(crate) use ending::Ending;
+pub(crate) use close_reason::CloseReason;
 pub(crate) use host::Checks;
 use instruments::Rows;
-use outbox::Idle;
-pub(crate) use outbox::{Message, Next, Outbox};
+use outbox::Wakeups;
+pub(crate) use outbox::{Continuity, Message, Outbox, Outgoing};
 use rialto_market_data::views::Instrument;
 use rialto_protocol::types::{InstrumentId, Nanos, SessionId, Symbol};
 use rialto_runtime::sync::lock;
@@ -106,11 +106,11 @@ impl Hub {
     }
 
     /// Subscribes the outbox to the updates of a public topic. Returns the snapshot, which must be
-    /// sent before them. `is_lost` says that updates before it were dropped.
+    /// sent before them.
     pub(crate) fn subscribe(
         &self,
         topic: Topic,
-        is_lost: bool,
+        continuity: Continuity,
         outbox: &Arc<Outbox>,
         state: &Books,
     ) -> Utf8Bytes {
@@ -128,7 +128,7 @@ impl Hub {
         outbox.resume(topic);
         let Subscription { content, snapshot, .. } = subscription;
         let body = || content.snapshot(state, &self.counters);
-        if is_lost && topic.channel().has_events() {
+        if continuity == Continuity::UpdatesLost && topic.channel().has_events() {
             return encode(topic, Update::Lost(body()));
         }
         snapshot.get_or_insert_with(|| encode(topic, Update::Snapshot(body()))).clone()
@@ -138,11 +138,13 @@ impl Hub {
         !lock(&self.subscriptions).by_topic.is_empty()
     }
 
-    /// Ends the streams that have a public topic.
-    pub(crate) fn end_public(&self, ending: Ending) {
+    /// Closes the streams that have a public topic.
+    pub(crate) fn close_public(&self, reason: CloseReason) {
         let subscriptions = lock(&self.subscriptions);
         let subscribers = subscriptions.by_topic.values().flat_map(|it| it.subscribers.values());
-        subscribers.for_each(|outbox| outbox.end(ending));
+        for outbox in subscribers {
+            outbox.close(reason);
+        }
     }
 
     /// Ends the outbox's subscription to a topic, and drops its queued messages.
@@ -163,8 +165,8 @@ impl Hub {
 
     /// Publishes what changed since the last call. `due` is the tick's scheduled time; `is_second`
     /// is true once per second, for the slower topics.
-    pub(crate) fn tick(&self, state: &Books, due: Nanos, is_second: bool) -> Idle {
-        let mut idle = Idle::new();
+    pub(crate) fn tick(&self, state: &Books, due: Nanos, is_second: bool) -> Wakeups {
+        let mut wakeups = Wakeups::new();
         if is_second {
             self.counters.sample(state);
         }
@@ -172,7 +174,8 @@ impl Hub {
         let session = state.view().day().map(|day| day.session);
         let is_new_day = subscriptions.session != session;
         let first_of_day = subscriptions.first_of_day(state);
-        (subscriptions.session, subscriptions.trades) = (session, state.ledger.totals().trades);
+        subscriptions.session = session;
+        subscriptions.trades = state.ledger.totals().trades;
         if is_second {
             subscriptions.by_topic.retain(|_, subscription| !subscription.subscribers.is_empty());
         }
@@ -190,10 +193,10 @@ impl Hub {
             subscription.snapshot.take_if(|_| !updates.is_empty());
             for update in updates {
                 let message = Message::Text(encode(topic, update));
-                idle.push(subscription.subscribers.values(), topic, &message);
+                wakeups.push(subscription.subscribers.values(), topic, &message);
             }
         }
-        idle
+        wakeups
     }
 }
 

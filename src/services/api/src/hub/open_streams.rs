@@ -1,4 +1,4 @@
-//! The open streams, so that the server can end them: when their rights end, when the log
+//! The open streams, so that the server can close them: when their rights end, when the log
 //! stalls, and at shutdown.
 
 use std::collections::HashMap;
@@ -10,7 +10,7 @@ use rialto_runtime::sync::lock;
 
 use crate::auth::keys::{Denial, Grantor, Keys};
 use crate::auth::sessions::Sessions;
-use crate::hub::{Ending, Outbox};
+use crate::hub::{CloseReason, Outbox};
 
 /// How a WebSocket was authenticated. It holds no rights: [`Credential::check`] looks them up.
 #[derive(Clone, Debug)]
@@ -41,13 +41,13 @@ pub(crate) struct Registration {
 
 impl Credential {
     /// Whether the client may still read its account.
-    pub(crate) fn check(&self, keys: &Keys, sessions: &Sessions) -> Result<(), Ending> {
+    pub(crate) fn check(&self, keys: &Keys, sessions: &Sessions) -> Result<(), CloseReason> {
         if self.session.as_ref().is_some_and(|session| sessions.grantor(session).is_none()) {
-            return Err(Ending::SESSION_ENDED);
+            return Err(CloseReason::SESSION_ENDED);
         }
         keys.caller(&self.grantor, self.address).map(drop).map_err(|denial| match denial {
-            Denial::KeyEnded | Denial::Blocked => Ending::KEY_ENDED,
-            Denial::AddressNotAllowed => Ending::ADDRESS_NOT_ALLOWED,
+            Denial::KeyEnded | Denial::Blocked => CloseReason::KEY_ENDED,
+            Denial::AddressNotAllowed => CloseReason::ADDRESS_NOT_ALLOWED,
         })
     }
 }
@@ -63,24 +63,24 @@ impl OpenStreams {
         Registration { streams: self.clone(), id: outbox.id() }
     }
 
-    /// Ends the streams whose rights have ended.
+    /// Closes the streams whose rights have ended.
     pub(crate) fn check(&self, keys: &Keys, sessions: &Sessions, access: &ClientAccess) {
         for Stream { outbox, address, credential } in self.lock().values() {
             if access.blocks(*address) {
-                outbox.end(Ending::ADDRESS_BLOCKED);
-            } else if let Some(Err(ending)) =
+                outbox.close(CloseReason::ADDRESS_BLOCKED);
+            } else if let Some(Err(reason)) =
                 credential.as_ref().map(|own| own.check(keys, sessions))
             {
-                outbox.end(ending);
+                outbox.close(reason);
             }
         }
     }
 
-    /// Ends all streams. Returns how many have not closed yet.
-    pub(crate) fn end_all(&self, ending: Ending) -> usize {
+    /// Closes all streams. Returns how many have not closed yet.
+    pub(crate) fn close_all(&self, reason: CloseReason) -> usize {
         let streams = self.lock();
         for stream in streams.values() {
-            stream.outbox.end(ending);
+            stream.outbox.close(reason);
         }
         streams.len()
     }

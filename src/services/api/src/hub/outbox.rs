@@ -13,8 +13,8 @@ use rialto_runtime::sync::lock;
 use tokio::sync::Notify;
 use tokio_tungstenite::tungstenite::Utf8Bytes;
 
-use super::Private;
-use super::ending::Ending;
+use super::AccountMessage;
+use super::close_reason::CloseReason;
 use super::topic::Topic;
 
 /// Capacity in bytes for topics whose snapshot makes up for dropped updates.
@@ -29,77 +29,65 @@ pub(crate) struct Outbox {
     wake: Notify,
 }
 
+/// An item of the queue, which the client's own task turns into a frame.
+#[derive(Debug)]
+pub(crate) enum Outgoing {
+    Update {
+        topic: Topic,
+        message: Message,
+        queued_at: Instant,
+    },
+    /// The client needs a snapshot of the topic.
+    Snapshot {
+        topic: Topic,
+        continuity: Continuity,
+    },
+    /// The server has ended the subscription, and this message says why.
+    Unsubscribe {
+        topic: Topic,
+        message: Utf8Bytes,
+    },
+    Close(CloseReason),
+}
+
+/// An update of a topic.
+#[derive(Clone, Debug)]
+pub(crate) enum Message {
+    /// Market data, encoded once for all subscribers.
+    Text(Utf8Bytes),
+    /// Orders or fills of an account, which the client's own task encodes.
+    Rows(Arc<AccountMessage>),
+    /// The account's balances, which are read when their turn comes, and sent as a change.
+    AccountChange,
+    /// The balances of a new day, which are read likewise, and sent as a snapshot.
+    AccountSnapshot,
+}
+
+/// Whether a subscriber has missed updates before a snapshot.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Continuity {
+    Complete,
+    UpdatesLost,
+}
+
+/// Queues updates, and wakes their clients only afterwards, so that one write takes them all.
+#[derive(Debug)]
+#[must_use]
+pub(crate) struct Wakeups {
+    outboxes: Vec<Arc<Outbox>>,
+    now: Instant,
+}
+
 #[derive(Debug, Default)]
 struct Queue {
-    steps: VecDeque<Next>,
+    items: VecDeque<Outgoing>,
     state_bytes: usize,
     event_bytes: usize,
     /// Topics that wait for their snapshot, and take no updates until then.
-    waiting: Vec<Topic>,
-    /// Whether a change of the account is queued, which covers all later ones.
-    has_account: bool,
-    ending: Option<Ending>,
-}
-
-/// An update. The client's own task encodes a private one.
-#[derive(Clone, Debug)]
-pub(crate) enum Message {
-    Text(Utf8Bytes),
-    Rows(Arc<Private>),
-    /// The account as it is when its turn comes.
-    Account {
-        is_snapshot: bool,
-    },
-}
-
-/// The clients to wake once all their updates are queued, so that one write takes them.
-#[derive(Debug)]
-#[must_use]
-pub(crate) struct Idle(Vec<Arc<Outbox>>, Instant);
-
-impl Idle {
-    pub(super) fn new() -> Self {
-        Self(Vec::new(), Instant::now())
-    }
-
-    pub(super) fn push<'a>(
-        &mut self,
-        outboxes: impl Iterator<Item = &'a Arc<Outbox>>,
-        topic: Topic,
-        message: &Message,
-    ) {
-        self.0.extend(outboxes.filter(|it| it.push_update(topic, message, self.1)).cloned());
-    }
-
-    pub(crate) fn wake(self) {
-        self.0.into_iter().for_each(|outbox| outbox.wake.notify_one());
-    }
-}
-
-/// The next step for a client.
-#[derive(Debug)]
-pub(crate) enum Next {
-    /// With the time when it was queued.
-    Send(Topic, Message, Instant),
-    /// The client needs a snapshot of the topic; `is_lost` if updates were dropped.
-    Snapshot {
-        topic: Topic,
-        is_lost: bool,
-    },
-    /// The server has ended the subscription, and this message says why.
-    Unsubscribe(Topic, Utf8Bytes),
-    End(Ending),
-}
-
-impl Next {
-    pub(crate) const fn topic(&self) -> Result<Topic, Ending> {
-        match *self {
-            Self::Send(topic, ..) | Self::Snapshot { topic, .. } | Self::Unsubscribe(topic, _) => {
-                Ok(topic)
-            }
-            Self::End(ending) => Err(ending),
-        }
-    }
+    awaiting_snapshot: Vec<Topic>,
+    /// Whether a [`Message::AccountChange`] is queued, which covers all later ones.
+    has_account_change: bool,
+    close_reason: Option<CloseReason>,
 }
 
 impl Outbox {
@@ -110,13 +98,41 @@ impl Outbox {
 
     /// Queues the first snapshot of a topic.
     pub(crate) fn request_snapshot(&self, topic: Topic) {
-        self.lock().await_snapshot(topic, false);
+        self.lock().await_snapshot(topic, Continuity::Complete);
         self.wake.notify_one();
+    }
+
+    /// Makes closing the WebSocket the next item, ahead of queued messages.
+    pub(crate) fn close(&self, reason: CloseReason) {
+        self.lock().close_reason.get_or_insert(reason);
+        self.wake.notify_one();
+    }
+
+    /// Waits for the next item.
+    pub(crate) async fn next(&self) -> Outgoing {
+        loop {
+            if let Some(item) = self.pop() {
+                return item;
+            }
+            self.wake.notified().await;
+        }
+    }
+
+    pub(crate) fn pop(&self) -> Option<Outgoing> {
+        let mut queue = self.lock();
+        if let Some(reason) = queue.close_reason {
+            return Some(Outgoing::Close(reason));
+        }
+        let item = queue.items.pop_front()?;
+        if let Outgoing::Update { topic, message, .. } = &item {
+            queue.release(*topic, message.cost());
+        }
+        Some(item)
     }
 
     /// Takes the updates of a topic again, once its snapshot has been made.
     pub(super) fn resume(&self, topic: Topic) {
-        self.lock().waiting.retain(|waiting| *waiting != topic);
+        self.lock().awaiting_snapshot.retain(|awaiting| *awaiting != topic);
     }
 
     /// Drops all that is queued for a topic.
@@ -124,63 +140,43 @@ impl Outbox {
         self.lock().forget(topic);
     }
 
-    /// Queues an update, or drops all of the topic's messages if the queue is full. An update of
-    /// any size fits into a queue that is not full. Returns whether the client must be woken.
-    fn push_update(&self, topic: Topic, message: &Message, now: Instant) -> bool {
-        let mut queue = self.lock();
-        let is_change = matches!(message, Message::Account { is_snapshot: false });
-        if queue.waiting.contains(&topic)
-            || is_change && std::mem::replace(&mut queue.has_account, true)
-        {
-            return false;
-        }
-        let is_idle = queue.steps.is_empty();
-        let (bytes, bytes_max) = queue.usage(topic);
-        if *bytes < bytes_max {
-            *bytes += cost(message);
-            queue.steps.push_back(Next::Send(topic, message.clone(), now));
-        } else {
-            queue.forget(topic);
-            queue.await_snapshot(topic, true);
-        }
-        is_idle
-    }
-
     /// Queues the last message of a subscription.
     pub(super) fn push_last(&self, topic: Topic, message: Utf8Bytes) {
         let mut queue = self.lock();
-        if queue.waiting.contains(&topic) {
+        if queue.awaiting_snapshot.contains(&topic) {
             queue.forget(topic);
         }
-        queue.steps.push_back(Next::Unsubscribe(topic, message));
+        queue.items.push_back(Outgoing::Unsubscribe { topic, message });
         drop(queue);
         self.wake.notify_one();
     }
 
-    /// Makes closing the WebSocket the next step, ahead of queued messages.
-    pub(crate) fn end(&self, ending: Ending) {
-        self.lock().ending.get_or_insert(ending);
-        self.wake.notify_one();
-    }
-
-    /// Waits for the next step.
-    pub(crate) async fn next(&self) -> Next {
-        loop {
-            if let Some(next) = self.pop() {
-                return next;
-            }
-            self.wake.notified().await;
-        }
-    }
-
-    pub(crate) fn pop(&self) -> Option<Next> {
+    /// Queues an update, or drops all of the topic's messages if the queue is full. An update of
+    /// any size fits into a queue that is not full. Returns whether the client must be woken.
+    fn push_update(&self, topic: Topic, message: &Message, now: Instant) -> bool {
         let mut queue = self.lock();
-        let next = queue.ending.map(Next::End).or_else(|| queue.steps.pop_front())?;
-        if let Next::Send(topic, message, _) = &next {
-            queue.has_account &= !matches!(topic, Topic::Account(_));
-            *queue.usage(*topic).0 -= cost(message);
+        if queue.awaiting_snapshot.contains(&topic) {
+            return false;
         }
-        Some(next)
+        if matches!(message, Message::AccountChange) {
+            if queue.has_account_change {
+                return false;
+            }
+            queue.has_account_change = true;
+        }
+        let was_empty = queue.items.is_empty();
+        let bytes_max =
+            if topic.channel().has_events() { EVENT_BYTES_MAX } else { STATE_BYTES_MAX };
+        let bytes = queue.bytes_of(topic);
+        if *bytes < bytes_max {
+            *bytes += message.cost();
+            let message = message.clone();
+            queue.items.push_back(Outgoing::Update { topic, message, queued_at: now });
+        } else {
+            queue.forget(topic);
+            queue.await_snapshot(topic, Continuity::UpdatesLost);
+        }
+        was_empty
     }
 
     fn lock(&self) -> MutexGuard<'_, Queue> {
@@ -188,45 +184,86 @@ impl Outbox {
     }
 }
 
-impl Queue {
-    /// The bytes in use and the capacity for topics of this kind.
-    const fn usage(&mut self, topic: Topic) -> (&mut usize, usize) {
-        if topic.channel().has_events() {
-            (&mut self.event_bytes, EVENT_BYTES_MAX)
-        } else {
-            (&mut self.state_bytes, STATE_BYTES_MAX)
+impl Outgoing {
+    pub(crate) const fn topic(&self) -> Option<Topic> {
+        match *self {
+            Self::Update { topic, .. }
+            | Self::Snapshot { topic, .. }
+            | Self::Unsubscribe { topic, .. } => Some(topic),
+            Self::Close(_) => None,
+        }
+    }
+}
+
+impl Message {
+    /// The bytes that the message counts as while it is queued.
+    fn cost(&self) -> usize {
+        let content = match self {
+            Self::Text(text) => text.len(),
+            Self::Rows(rows) => rows.size(),
+            Self::AccountChange | Self::AccountSnapshot => 0,
+        };
+        size_of::<Outgoing>() + content
+    }
+}
+
+impl Wakeups {
+    pub(super) fn new() -> Self {
+        Self { outboxes: Vec::new(), now: Instant::now() }
+    }
+
+    /// Queues an update in each of these outboxes.
+    pub(super) fn push<'a>(
+        &mut self,
+        outboxes: impl Iterator<Item = &'a Arc<Outbox>>,
+        topic: Topic,
+        message: &Message,
+    ) {
+        for outbox in outboxes {
+            if outbox.push_update(topic, message, self.now) {
+                self.outboxes.push(Arc::clone(outbox));
+            }
         }
     }
 
-    fn await_snapshot(&mut self, topic: Topic, is_lost: bool) {
-        self.waiting.push(topic);
-        self.steps.push_back(Next::Snapshot { topic, is_lost });
+    pub(crate) fn wake(self) {
+        for outbox in self.outboxes {
+            outbox.wake.notify_one();
+        }
+    }
+}
+
+impl Queue {
+    /// The bytes in use for topics of this kind.
+    const fn bytes_of(&mut self, topic: Topic) -> &mut usize {
+        if topic.channel().has_events() { &mut self.event_bytes } else { &mut self.state_bytes }
+    }
+
+    /// Accounts for updates of a topic that have left the queue.
+    fn release(&mut self, topic: Topic, bytes: usize) {
+        *self.bytes_of(topic) -= bytes;
+        if matches!(topic, Topic::Account(_)) {
+            self.has_account_change = false;
+        }
+    }
+
+    fn await_snapshot(&mut self, topic: Topic, continuity: Continuity) {
+        self.awaiting_snapshot.push(topic);
+        self.items.push_back(Outgoing::Snapshot { topic, continuity });
     }
 
     fn forget(&mut self, topic: Topic) {
         let mut freed = 0;
-        self.steps.retain(|step| match step {
-            Next::Send(of, message, _) if *of == topic => {
-                freed += cost(message);
-                false
+        self.items.retain(|item| {
+            let is_of_topic = item.topic() == Some(topic);
+            if is_of_topic && let Outgoing::Update { message, .. } = item {
+                freed += message.cost();
             }
-            Next::Snapshot { topic: of, .. } | Next::Unsubscribe(of, _) => *of != topic,
-            Next::Send(..) | Next::End(_) => true,
+            !is_of_topic
         });
-        *self.usage(topic).0 -= freed;
-        self.has_account &= !matches!(topic, Topic::Account(_));
-        self.waiting.retain(|waiting| *waiting != topic);
+        self.release(topic, freed);
+        self.awaiting_snapshot.retain(|awaiting| *awaiting != topic);
     }
-}
-
-/// The size that a queued message counts as.
-fn cost(message: &Message) -> usize {
-    size_of::<Next>()
-        + match message {
-            Message::Text(text) => text.len(),
-            Message::Rows(rows) => rows.size(),
-            Message::Account { .. } => 0,
-        }
 }
 
 #[cfg(test)]
@@ -246,8 +283,10 @@ mod tests {
 
         fn step(&self) -> Option<(Topic, Utf8Bytes)> {
             self.pop().map(|next| match next {
-                Next::Send(topic, Message::Text(text), _) => (topic, text),
-                Next::Snapshot { topic, is_lost: true } => (topic, "lost".into()),
+                Outgoing::Update { topic, message: Message::Text(text), .. } => (topic, text),
+                Outgoing::Snapshot { topic, continuity: Continuity::UpdatesLost } => {
+                    (topic, "lost".into())
+                }
                 other => panic!("{other:?}"),
             })
         }
@@ -255,7 +294,7 @@ mod tests {
 
     #[test]
     fn an_account_is_sent_once_for_all_changes_that_wait() {
-        let (outbox, change) = (Outbox::default(), Message::Account { is_snapshot: false });
+        let (outbox, change) = (Outbox::default(), Message::AccountChange);
         let push = |()| outbox.push_update(Topic::Account(AccountId(1)), &change, Instant::now());
         for _ in 0..2 {
             assert_eq!([(); 3].map(push), [true, false, false]);
@@ -292,7 +331,7 @@ mod tests {
         for _ in 0..8 {
             outbox.push(topic, message.clone());
         }
-        assert_eq!(outbox.lock().steps.len(), 8);
+        assert_eq!(outbox.lock().items.len(), 8);
         outbox.push(topic, message);
         assert_eq!(outbox.step(), Some((topic, "lost".into())));
         assert_eq!(outbox.step(), None);

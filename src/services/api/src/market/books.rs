@@ -8,7 +8,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use axum::http::StatusCode;
 use parking_lot::{RwLock, RwLockReadGuard, RwLockWriteGuard};
-use rialto_broker::ledger::Ledger;
+use rialto_broker::ledger::{self, Ledger, Scope};
 use rialto_broker::trail::{BATCH_BYTES, Trail};
 use rialto_event_store::checkpoint::Checkpoint;
 use rialto_event_store::freshness::Freshness;
@@ -48,6 +48,16 @@ pub(crate) fn find<'a>(view: &'a MarketView, symbol: &str) -> Result<&'a Instrum
 }
 
 impl Books {
+    fn empty(follower: Follower) -> Self {
+        let ledger = Ledger::new(ledger::Settings {
+            port: None,
+            tracks_accounts: false,
+            scope: Scope::Account,
+            spill_directory: None,
+        });
+        Self { follower, ledger, tape: Tape::default(), time_zone: String::new() }
+    }
+
     pub(crate) fn view(&self) -> &MarketView {
         self.follower.view()
     }
@@ -142,12 +152,14 @@ impl BookFollower {
         let settings = TradeSettings { directory, tape_max: 0, ..TradeSettings::default() };
         let (follower, saved) = Follower::resume(log.clone(), Some(settings), file, |_| None)?;
         let began = saved.is_none().then(|| follower.events().position());
-        let (ledger, tape, time_zone) = saved.unwrap_or_default();
-        let (mut books, trail) =
-            (Books { follower, ledger, tape, time_zone }, Trail::new(freshness));
+        let mut books = match saved {
+            Some((ledger, tape, time_zone)) => Books { follower, ledger, tape, time_zone },
+            None => Books::empty(follower),
+        };
+        let trail = Trail::new(freshness);
         loop {
-            let (end, committed) =
-                (books.follower.events().position().plus(BATCH_BYTES), log.committed());
+            let end = books.follower.events().position().plus(BATCH_BYTES);
+            let committed = log.committed();
             books.follow(Some(end), &trail)?;
             books.checkpoint()?;
             if end >= committed {
@@ -176,11 +188,13 @@ impl BookFollower {
             if let Err(error) = followed.and_then(|()| self.read().checkpoint()) {
                 return self.trail.fail(error);
             }
-            match self.trail.freshness.is_behind() {
-                is_behind if std::mem::replace(&mut was_behind, is_behind) == is_behind => {}
-                true => tracing::warn!("the books are more than 1 s behind; market data gets 503"),
-                false => tracing::info!("the books are current"),
+            let is_behind = self.trail.freshness.is_behind();
+            if is_behind && !was_behind {
+                tracing::warn!("the books are more than 1 s behind; market data gets 503");
+            } else if was_behind && !is_behind {
+                tracing::info!("the books are current");
             }
+            was_behind = is_behind;
             self.trail.idle();
         }
     }

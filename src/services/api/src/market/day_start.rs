@@ -1,4 +1,5 @@
-//! Hides a day's start. It clears all accounts, and takes many batches to restate them.
+//! Keeps clients from seeing the start of a trading day half applied. That start clears all
+//! accounts, and takes many batches of events to restate them.
 
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -16,22 +17,24 @@ use tokio::time::timeout;
 
 use crate::wire::error::{ApiError, not_live};
 
-/// The time after a start for which its lag may last: the backlog, and the readers' hold-down.
-const AFTERMATH: Duration = Duration::from_secs(3);
+/// After a day's start the server may count as behind for this long: it works off the backlog, and
+/// must then stay current for a moment.
+const RECOVERY_MAX: Duration = Duration::from_secs(3);
 
 #[derive(Debug, Default)]
 pub(crate) struct DayStart {
     /// Odd during a start, as in a seqlock.
     version: AtomicU64,
     has_ended: Notify,
-    ended: Mutex<Option<Instant>>,
+    /// When `version` last changed.
+    changed_at: Mutex<Option<Instant>>,
 }
 
 impl DayStart {
     /// The follower calls this after each batch, under the write lock.
     pub(crate) fn note(&self, is_under_way: bool) {
         if is_under_way != self.is_under_way() {
-            *lock(&self.ended) = Some(Instant::now());
+            *lock(&self.changed_at) = Some(Instant::now());
             self.version.fetch_add(1, Ordering::AcqRel);
             self.has_ended.notify_waiters();
         }
@@ -47,13 +50,15 @@ impl DayStart {
 
     /// Whether a start may be the cause if the server is behind now.
     pub(crate) fn is_recent(&self) -> bool {
-        self.is_under_way() || lock(&self.ended).is_some_and(|at| at.elapsed() < AFTERMATH)
+        self.is_under_way() || lock(&self.changed_at).is_some_and(|at| at.elapsed() < RECOVERY_MAX)
     }
 
     /// Waits a second at most for the end of a start. Returns the version after it.
     pub(crate) async fn wait(&self) -> Result<u64, ApiError> {
         loop {
-            let (has_ended, version) = (self.has_ended.notified(), self.version());
+            // The order matters: a start that ends between these two lines must end the wait.
+            let has_ended = self.has_ended.notified();
+            let version = self.version();
             if version.is_multiple_of(2) {
                 return Ok(version);
             }
@@ -61,27 +66,35 @@ impl DayStart {
         }
     }
 
-    /// Runs a handler, and withholds an answer that it may have made from half a state.
+    /// Runs a handler, and withholds a response that it may have made from half a state.
     pub(crate) async fn run(&self, request: Request, next: Next) -> Result<Response, ApiError> {
-        let name = request.uri().path().strip_prefix("/v1/");
-        let others = ["time", "status", "stream", "session", "application"];
-        if name.is_none_or(|name| others.iter().any(|other| name.starts_with(other))) {
+        if !reads_day(request.uri().path()) {
             return Ok(next.run(request).await);
         }
         let mut version = self.wait().await?;
         if request.method() != Method::GET {
+            // Such a request cannot be repeated. Half a state lacks orders and symbols, so only the
+            // response "not found" can be false.
             let response = next.run(request).await;
-            let is_true = response.status() != StatusCode::NOT_FOUND || version == self.version();
-            return is_true.then_some(response).ok_or_else(not_live);
+            let may_be_false =
+                response.status() == StatusCode::NOT_FOUND && version != self.version();
+            return if may_be_false { Err(not_live()) } else { Ok(response) };
         }
         let (parts, _) = request.into_parts();
         loop {
-            let response =
-                next.clone().run(Request::from_parts(parts.clone(), Body::empty())).await;
+            let request = Request::from_parts(parts.clone(), Body::empty());
+            let response = next.clone().run(request).await;
             if version == self.version() {
                 return Ok(response);
             }
             version = self.wait().await?;
         }
     }
+}
+
+/// Whether the response for a path is made from the state of the trading day.
+fn reads_day(path: &str) -> bool {
+    const EXEMPT: [&str; 5] = ["time", "status", "stream", "session", "application"];
+    let Some(name) = path.strip_prefix("/v1/") else { return false };
+    !EXEMPT.iter().any(|exempt| name.starts_with(exempt))
 }

@@ -22,24 +22,50 @@ const IDS_PER_OPEN_ORDER: u64 = 8;
 
 /// The limits of the server's port and of its firm, folded from the event log.
 #[derive(Debug, Default, Serialize, Deserialize)]
-pub(crate) struct Limits {
+pub(crate) struct PortLimits {
     name: Option<PortName>,
     port: Option<Raw<PortDefined>>,
+    /// Each firm's maximum of open orders.
     firm_orders: HashMap<FirmCode, u64>,
     /// The firms that the kill switch has stopped.
     stopped: HashSet<FirmCode>,
-    set: HashMap<(u8, Subject), u64>,
+    /// The operator's risk limits, by [`RiskKey`] and subject.
+    risk_limits: HashMap<(u8, Subject), u64>,
     /// The client order ids that each account has used today.
     ids: HashMap<AccountId, u64>,
     rules: Rules,
 }
 
-/// For whom a risk limit is set. With all fields blank it is for everyone.
-type Subject = (FirmCode, PortName, AccountId, Symbol);
+/// The orders to which a risk limit applies. A blank field matches all.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
+struct Subject {
+    firm: FirmCode,
+    port: PortName,
+    account: AccountId,
+    symbol: Symbol,
+}
+
+/// An account's share of each limit; `None` if there is no limit.
+#[derive(Debug, Default)]
+struct Allowance {
+    open_orders: Option<u64>,
+    ids_per_day: Option<u64>,
+    /// Orders and replaces a second, in all and in one symbol.
+    rate: Option<u64>,
+    symbol_rate: Option<u64>,
+}
+
+/// A share that an account has used up.
+struct Exhausted {
+    share: u64,
+    /// The code with which the exchange rejects an order beyond the whole limit.
+    code: &'static str,
+    unit: &'static str,
+}
 
 /// The use of the shares that the log does not show.
 #[derive(Debug)]
-pub(crate) struct Shares {
+pub(crate) struct FairShares {
     epoch: Instant,
     usage: Mutex<Usage>,
 }
@@ -47,7 +73,7 @@ pub(crate) struct Shares {
 #[derive(Debug, Default)]
 struct Usage {
     /// Orders that were sent and may be open before the log shows them.
-    under_way: HashMap<AccountId, u64>,
+    reserved: HashMap<AccountId, u64>,
     /// The second since the epoch that `sent` counts.
     second: u64,
     /// Orders and replaces by account and symbol; the blank symbol has the account's total.
@@ -59,16 +85,28 @@ struct Usage {
 pub(crate) struct Claim {
     pub(crate) account: AccountId,
     pub(crate) symbol: Symbol,
-    /// The account's open orders, if this may become one more.
-    pub(crate) open: Option<usize>,
+    /// The number of the account's open orders; `None` if the request cannot add one.
+    pub(crate) open_orders: Option<usize>,
     pub(crate) has_client_id: bool,
 }
 
 /// Counts an order as open until it is dropped.
 #[derive(Debug)]
-pub(crate) struct UnderWay<'a>(&'a Shares, AccountId);
+pub(crate) struct Reservation<'a> {
+    shares: &'a FairShares,
+    account: AccountId,
+}
 
-impl Limits {
+impl Subject {
+    const ALL: Self = Self {
+        firm: FirmCode::BLANK,
+        port: PortName::BLANK,
+        account: AccountId::NONE,
+        symbol: Symbol::BLANK,
+    };
+}
+
+impl PortLimits {
     pub(crate) fn of_port(name: Option<PortName>) -> Self {
         Self { name, ..Self::default() }
     }
@@ -88,7 +126,9 @@ impl Limits {
                 self.port = Some(Raw(**e));
             }
             Event::RiskLimitSet(e) => {
-                self.set.insert((e.key, (e.firm, e.port.upper(), e.account, e.symbol)), e.value);
+                let port = e.port.upper();
+                let subject = Subject { firm: e.firm, port, account: e.account, symbol: e.symbol };
+                self.risk_limits.insert((e.key, subject), e.value);
             }
             Event::VersionActivated(e) => self.rules = Rules::of(e.version),
             Event::OrderIdentified(e) if !self.rules.ids_have_a_window() => {
@@ -111,82 +151,82 @@ impl Limits {
         self.port.as_ref().is_some_and(|Raw(port)| self.stopped.contains(&port.firm))
     }
 
-    /// The tightest limit of these subjects and of `defined`, where 0 is no limit.
+    /// The tightest of the subjects' risk limits and of the `defined` ones. 0 means no limit.
     fn tightest(&self, key: RiskKey, subjects: &[Subject], defined: &[u64]) -> Option<u64> {
-        let set = subjects.iter().filter_map(|subject| self.set.get(&(key.byte(), *subject)));
+        let set =
+            subjects.iter().filter_map(|subject| self.risk_limits.get(&(key.byte(), *subject)));
         set.chain(defined).copied().filter(|limit| *limit > 0).min()
     }
 
-    /// An account's share of open orders, of client order ids, of the port's rate, and of its rate
-    /// in one symbol. `None` is no limit.
-    fn shares(&self, account: AccountId, symbol: Symbol) -> [Option<u64>; 4] {
-        let Some(Raw(port)) = &self.port else { return [None; 4] };
-        let all = (FirmCode::BLANK, PortName::BLANK, AccountId(0), Symbol::BLANK);
-        let (firm, own) = ((port.firm, all.1, all.2, all.3), (all.0, all.1, account, all.3));
-        let of_port = (all.0, port.name.upper(), all.2, all.3);
-        let in_symbol = [all, firm].map(|subject| (subject.0, all.1, all.2, symbol));
+    fn allowance(&self, account: AccountId, symbol: Symbol) -> Allowance {
+        let Some(Raw(port)) = &self.port else { return Allowance::default() };
+        let all = Subject::ALL;
+        let of_firm = Subject { firm: port.firm, ..all };
+        let of_port = Subject { port: port.name.upper(), ..all };
         let firm_orders = self.firm_orders.get(&port.firm).copied().unwrap_or(0);
-        // The engine bounds an account for which the operator has set a limit.
-        let is_bounded = self.tightest(RiskKey::OpenOrders, &[all, own], &[]).is_some();
-        let defined = [firm_orders, port.open_orders_max.into()];
-        let senders = [all, firm, of_port, in_symbol[0], in_symbol[1]];
-        [
-            self.tightest(RiskKey::OpenOrders, &[firm], &defined).filter(|_| !is_bounded),
-            (!self.rules.ids_have_a_window()).then_some(firm_orders * IDS_PER_OPEN_ORDER),
-            self.tightest(RiskKey::MessageRate, &senders[..3], &[port.message_rate_max.into()]),
-            self.tightest(RiskKey::SymbolMessageRate, &senders, &[]),
-        ]
-        .map(|whole| whole.map(|whole| (whole / DIVISOR).max(1)))
+
+        // An account for which the operator has set a limit needs no share: the engine bounds it.
+        let own_limit = self.tightest(RiskKey::OpenOrders, &[all, Subject { account, ..all }], &[]);
+        let open_orders = if own_limit.is_some() {
+            None
+        } else {
+            let defined = [firm_orders, port.open_orders_max.into()];
+            self.tightest(RiskKey::OpenOrders, &[of_firm], &defined)
+        };
+        let ids = (!self.rules.ids_have_a_window()).then_some(firm_orders * IDS_PER_OPEN_ORDER);
+        let senders = [all, of_firm, of_port];
+        let rate = self.tightest(RiskKey::MessageRate, &senders, &[port.message_rate_max.into()]);
+        let senders =
+            [all, of_firm, of_port, Subject { symbol, ..all }, Subject { symbol, ..of_firm }];
+        let symbol_rate = self.tightest(RiskKey::SymbolMessageRate, &senders, &[]);
+
+        let share = |whole: u64| (whole / DIVISOR).max(1);
+        Allowance {
+            open_orders: open_orders.map(share),
+            ids_per_day: ids.map(share),
+            rate: rate.map(share),
+            symbol_rate: symbol_rate.map(share),
+        }
     }
 }
 
-impl Shares {
+impl FairShares {
     pub(crate) fn new() -> Self {
         Self { epoch: Instant::now(), usage: Mutex::default() }
     }
 
-    /// Counts a request against its account's shares, or refuses it with the code that the exchange
-    /// has for the whole limit. `is_alone` says whether no other account can trade through the
-    /// server; such an account has everything.
+    /// Counts a request against its account's shares, or refuses it. `is_alone` says whether no
+    /// other account can trade through the server; such an account may use the whole limits.
     pub(crate) fn claim(
         &self,
-        limits: &Limits,
-        Claim { account, symbol, open, has_client_id }: Claim,
+        limits: &PortLimits,
+        claim: Claim,
         now: Instant,
         is_alone: impl FnOnce() -> bool,
-    ) -> Result<Option<UnderWay<'_>>, ApiError> {
-        let shares = limits.shares(account, symbol);
+    ) -> Result<Option<Reservation<'_>>, ApiError> {
+        let account = claim.account;
         let second = now.duration_since(self.epoch).as_secs();
+        let allowance = limits.allowance(account, claim.symbol);
+        let ids_used = limits.ids.get(&account).copied().unwrap_or(0);
         let mut usage = self.lock();
         if second > usage.second {
             usage.second = second;
             usage.sent.clear();
         }
-        let under_way = usage.under_way.get(&account).copied().unwrap_or(0);
-        let ids = limits.ids.get(&account).copied().unwrap_or(0);
-        let sent = |symbol| Some(usage.sent.get(&(account, symbol)).copied().unwrap_or(0));
-        let uses = [
-            (open.map(|open| open as u64 + under_way), "NOT_ACCEPTED", "open orders"),
-            (has_client_id.then_some(ids), "NOT_ACCEPTED", "client order ids a day"),
-            (sent(Symbol::BLANK), "ORDER_RATE_EXCEEDED", "orders and replaces a second"),
-            (sent(symbol), "SYMBOL_RATE_EXCEEDED", "orders and replaces a second in one symbol"),
-        ];
-        let exhausted = shares.into_iter().zip(uses).find_map(|(share, (used, code, what))| {
-            (used? >= share?).then_some((share?, code, what))
-        });
-        if let Some((share, code, what)) = exhausted
+        if let Some(Exhausted { share, code, unit }) = usage.exhausted(claim, &allowance, ids_used)
             && !is_alone()
         {
-            let message = format!("the account has reached its share of {share} {what}");
+            let message = format!("the account has reached its share of {share} {unit}");
             return Err(ApiError::new(StatusCode::UNPROCESSABLE_ENTITY, code, message));
         }
-        for symbol in [Symbol::BLANK, symbol] {
+        for symbol in [Symbol::BLANK, claim.symbol] {
             *usage.sent.entry((account, symbol)).or_default() += 1;
         }
-        Ok(open.map(|_| {
-            *usage.under_way.entry(account).or_default() += 1;
-            UnderWay(self, account)
-        }))
+        if claim.open_orders.is_none() {
+            return Ok(None);
+        }
+        *usage.reserved.entry(account).or_default() += 1;
+        Ok(Some(Reservation { shares: self, account }))
     }
 
     fn lock(&self) -> MutexGuard<'_, Usage> {
@@ -194,9 +234,41 @@ impl Shares {
     }
 }
 
-impl Drop for UnderWay<'_> {
+impl Usage {
+    /// The first share that leaves no room for this request.
+    fn exhausted(&self, claim: Claim, allowance: &Allowance, ids_used: u64) -> Option<Exhausted> {
+        let reserved = self.reserved.get(&claim.account).copied().unwrap_or(0);
+        let sent = |symbol| self.sent.get(&(claim.account, symbol)).copied().unwrap_or(0);
+        if let Some(share) = allowance.open_orders
+            && claim.open_orders.is_some_and(|open| open as u64 + reserved >= share)
+        {
+            return Some(Exhausted { share, code: "NOT_ACCEPTED", unit: "open orders" });
+        }
+        if let Some(share) = allowance.ids_per_day
+            && claim.has_client_id
+            && ids_used >= share
+        {
+            return Some(Exhausted { share, code: "NOT_ACCEPTED", unit: "client order ids a day" });
+        }
+        if let Some(share) = allowance.rate
+            && sent(Symbol::BLANK) >= share
+        {
+            let unit = "orders and replaces a second";
+            return Some(Exhausted { share, code: "ORDER_RATE_EXCEEDED", unit });
+        }
+        if let Some(share) = allowance.symbol_rate
+            && sent(claim.symbol) >= share
+        {
+            let unit = "orders and replaces a second in one symbol";
+            return Some(Exhausted { share, code: "SYMBOL_RATE_EXCEEDED", unit });
+        }
+        None
+    }
+}
+
+impl Drop for Reservation<'_> {
     fn drop(&mut self) {
-        self.0.lock().under_way.entry(self.1).and_modify(|count| *count -= 1);
+        self.shares.lock().reserved.entry(self.account).and_modify(|count| *count -= 1);
     }
 }
 
@@ -208,23 +280,24 @@ mod tests {
 
     use super::*;
 
-    fn limits(open_orders_max: u64, message_rate_max: u32) -> Limits {
+    fn limits(open_orders_max: u64, message_rate_max: u32) -> PortLimits {
         let port = PortDefined { message_rate_max, ..PortDefined::new_zeroed() };
         let firm_orders = HashMap::from([(port.firm, open_orders_max)]);
-        Limits { port: Some(Raw(port)), firm_orders, ..Limits::default() }
+        PortLimits { port: Some(Raw(port)), firm_orders, ..PortLimits::default() }
     }
 
     fn order(account: u32, symbol: &str) -> Claim {
         let (account, symbol) = (AccountId(account), Symbol::new(symbol).unwrap());
-        Claim { account, symbol, open: Some(0), has_client_id: false }
+        Claim { account, symbol, open_orders: Some(0), has_client_id: false }
     }
 
     #[test]
     fn before_version_4_an_account_has_a_quarter_of_its_firms_ids() {
-        let (mut limits, shares) = (limits(12, 0), Shares::new());
+        let (mut limits, shares) = (limits(12, 0), FairShares::new());
         let claim = Claim { has_client_id: true, ..order(1, "A") };
         let passes = [(3, 23), (3, 24), (4, 24)].map(|(version, used)| {
-            (limits.rules, limits.ids) = (Rules::of(version), [(claim.account, used)].into());
+            limits.rules = Rules::of(version);
+            limits.ids = [(claim.account, used)].into();
             shares.claim(&limits, claim, shares.epoch, || false).is_ok()
         });
         assert_eq!(passes, [true, false, true]);
@@ -232,7 +305,7 @@ mod tests {
 
     #[test]
     fn orders_under_way_count_as_open() {
-        let (limits, shares) = (limits(8, 0), Shares::new());
+        let (limits, shares) = (limits(8, 0), FairShares::new());
         let claim = |account| shares.claim(&limits, order(account, "A"), shares.epoch, || false);
         let under_way = [claim(1).unwrap(), claim(1).unwrap()];
         assert_eq!(claim(1).unwrap_err().code, "NOT_ACCEPTED");
@@ -243,9 +316,9 @@ mod tests {
 
     #[test]
     fn an_account_has_a_quarter_of_the_ports_rates_in_each_second() {
-        let (mut limits, shares) = (limits(100, 12), Shares::new());
-        let of_a = (FirmCode::BLANK, PortName::BLANK, AccountId(0), Symbol::new("A").unwrap());
-        limits.set.insert((RiskKey::SymbolMessageRate.byte(), of_a), 8);
+        let (mut limits, shares) = (limits(100, 12), FairShares::new());
+        let of_a = Subject { symbol: Symbol::new("A").unwrap(), ..Subject::ALL };
+        limits.risk_limits.insert((RiskKey::SymbolMessageRate.byte(), of_a), 8);
         let code = |account, symbol, second| {
             let now = shares.epoch + Duration::from_secs(second);
             let claimed = shares.claim(&limits, order(account, symbol), now, || false);

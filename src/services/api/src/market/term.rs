@@ -17,7 +17,8 @@ pub(crate) struct Term {
     /// Counts the terms that this process has seen. A request is sent to the exchange only in the
     /// term in which it was admitted.
     pub(crate) count: u64,
-    /// Another server may have accepted signatures with an earlier timestamp.
+    /// In Unix milliseconds. Another server may have accepted signatures with an earlier timestamp,
+    /// so this one refuses them.
     pub(crate) horizon: u64,
 }
 

@@ -64,17 +64,21 @@ impl Connections {
     ) -> Option<Arc<Permit>> {
         let address = address.map(client_of);
         let mut counts = self.lock();
-        let own = address.map(|address| counts.by_address.get(&address).copied().unwrap_or(0));
         let total = counts.total + usize::from(carrier.is_none());
-        let [total_max, own_max] =
-            [self.total_max, self.per_address_max].map(|max| max.saturating_add(max / RESERVE));
-        if total > total_max || own.is_some_and(|own| own >= own_max) {
+        let of_address =
+            address.map(|address| counts.by_address.get(&address).map_or(1, |n| n + 1));
+        let exceeds = |count: usize, max: usize| count > max.saturating_add(max / RESERVE);
+        if exceeds(total, self.total_max)
+            || of_address.is_some_and(|count| exceeds(count, self.per_address_max))
+        {
             // Dropping `carrier` may need the lock.
             drop(counts);
             return None;
         }
         counts.total = total;
-        counts.by_address.extend(address.zip(own.map(|own| own + 1)));
+        if let Some(address) = address {
+            *counts.by_address.entry(address).or_default() += 1;
+        }
         Some(Arc::new(Permit { connections: Arc::clone(self), address, carrier }))
     }
 
@@ -86,7 +90,8 @@ impl Connections {
 impl Permit {
     /// Whether only the reserve has room for this connection.
     pub(crate) fn is_reserved(&self) -> bool {
-        let (limits, counts) = (&self.connections, self.connections.lock());
+        let limits = &self.connections;
+        let counts = limits.lock();
         let own = self.address.and_then(|address| counts.by_address.get(&address));
         counts.total > limits.total_max || own.is_some_and(|own| *own > limits.per_address_max)
     }

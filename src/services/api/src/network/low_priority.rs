@@ -1,4 +1,4 @@
-//! A queue for work that orders and cancels overtake: polls, and the handshakes of a crowd.
+//! A queue for work that orders and cancels overtake: read-only requests, and TLS handshakes.
 //!
 //! The runtime runs its ready tasks in turn, so an order would wait for one request of every busy
 //! connection. A separate runtime does not help: a connection can carry both kinds.

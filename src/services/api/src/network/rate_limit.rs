@@ -102,7 +102,8 @@ impl RateLimiter {
 
     /// Takes a token for a request; `None` if there is no limit.
     pub(crate) fn take(&self, payer: impl Into<Payer>, now: Instant) -> Option<Quota> {
-        let (rate, limit) = (self.rate?, self.burst);
+        let rate = self.rate?;
+        let limit = self.burst;
         let now = self.clock(now);
         let mut buckets = lock(&self.buckets);
         let bucket = buckets.of(payer.into(), now);
@@ -119,7 +120,9 @@ impl RateLimiter {
         if self.rate.is_none() {
             return Duration::ZERO;
         }
-        let (now, burst) = (self.clock(now), u64::from(self.burst));
+        let now = self.clock(now);
+        let burst = u64::from(self.burst);
+        // The time in which one token is refilled. The burst is the rate of two seconds.
         let interval = 2 * Nanos::SECOND.0 / burst;
         let mut buckets = lock(&self.buckets);
         let bucket = buckets.of(payer.into(), now);

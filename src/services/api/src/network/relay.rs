@@ -49,20 +49,30 @@ const SPLICE_BYTES: usize = 8 << 10;
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Forwarded;
 
-/// The way to the leader's server.
+/// The connections to the leader's server.
 #[derive(Debug)]
 pub(crate) struct Relay {
     /// The link's loopback address that leads to the leader's private listener.
     link: SocketAddr,
     grant: Grant,
-    viewers: Handle,
+    stream_runtime: Handle,
     /// Idle connections, the latest last.
     idle: Arc<Mutex<Vec<Idle>>>,
-    /// Whether the leader's server took orders when it was last asked.
-    status: tokio::sync::Mutex<Option<(Instant, bool)>>,
+    status: tokio::sync::Mutex<Option<LeaderStatus>>,
 }
 
-type Idle = (Instant, SendRequest<Body>);
+#[derive(Debug)]
+struct Idle {
+    since: Instant,
+    connection: SendRequest<Body>,
+}
+
+/// The last status of the leader's server.
+#[derive(Clone, Copy, Debug)]
+struct LeaderStatus {
+    fetched_at: Instant,
+    is_trading: bool,
+}
 
 /// Why a request has no response.
 #[derive(Clone, Copy, Debug)]
@@ -80,8 +90,14 @@ pub(crate) fn no_leader() -> ApiError {
 }
 
 impl Relay {
-    pub(crate) fn new(link: SocketAddr, grant: Grant, viewers: Handle) -> Self {
-        Self { link, grant, viewers, idle: Arc::default(), status: tokio::sync::Mutex::default() }
+    pub(crate) fn new(link: SocketAddr, grant: Grant, stream_runtime: Handle) -> Self {
+        Self {
+            link,
+            grant,
+            stream_runtime,
+            idle: Arc::default(),
+            status: tokio::sync::Mutex::default(),
+        }
     }
 
     /// The client of a forwarded request, if a server of this venue vouches for it.
@@ -92,7 +108,7 @@ impl Relay {
         })
     }
 
-    /// Has the leader's server answer a request. One that may have arrived is never sent again.
+    /// Forwards a request to the leader's server. One that may have arrived is never sent again.
     pub(crate) async fn forward(
         &self,
         client: IpAddr,
@@ -120,7 +136,7 @@ impl Relay {
             && response.status() == StatusCode::SWITCHING_PROTOCOLS
         {
             let inner = hyper::upgrade::on(&mut response);
-            self.viewers.spawn(async move {
+            self.stream_runtime.spawn(async move {
                 if let (Ok(outer), Ok(inner)) = (outer.await, inner.await) {
                     splice(TokioIo::new(outer), TokioIo::new(inner)).await;
                 }
@@ -136,8 +152,8 @@ impl Relay {
     /// Whether the leader's server takes orders.
     pub(crate) async fn is_trading(&self) -> bool {
         let mut status = self.status.lock().await;
-        if let Some((at, is_trading)) = *status
-            && at.elapsed() < STATUS_LIFETIME
+        if let Some(LeaderStatus { fetched_at, is_trading }) = *status
+            && fetched_at.elapsed() < STATUS_LIFETIME
         {
             return is_trading;
         }
@@ -149,13 +165,14 @@ impl Relay {
             serde_json::from_slice::<serde_json::Value>(&body).ok()?["trading"].as_bool()
         };
         let is_trading = timeout(STATUS_TIMEOUT, ask).await == Ok(Some(true));
-        *status = Some((Instant::now(), is_trading));
+        *status = Some(LeaderStatus { fetched_at: Instant::now(), is_trading });
         is_trading
     }
 
     async fn send(&self, client: IpAddr, mut parts: Parts, body: Bytes) -> Result<Response, Lost> {
         parts.uri = parts.uri.path_and_query().cloned().map(Uri::from).unwrap_or_default();
-        (parts.version, parts.extensions) = (Version::HTTP_11, Extensions::new());
+        parts.version = Version::HTTP_11;
+        parts.extensions = Extensions::new();
         // The body has been read whole.
         parts.headers.remove(TRANSFER_ENCODING);
         parts.headers.remove(EXPECT);
@@ -163,9 +180,12 @@ impl Relay {
         parts.headers.insert(VOUCHER, voucher(&key, client, &parts));
         let mut request = Request::from_parts(parts, Body::from(body));
         loop {
-            let (mut connection, is_new) = match self.take_idle() {
-                Some(connection) => (connection, false),
-                None => (self.connect().await.ok_or(Lost::Unsent)?, true),
+            // The server may have closed an idle connection, so only a new one's failure is final.
+            let idle = self.take_idle();
+            let is_new = idle.is_none();
+            let mut connection = match idle {
+                Some(connection) => connection,
+                None => self.connect().await.ok_or(Lost::Unsent)?,
             };
             match connection.try_send_request(request).await {
                 Ok(response) if response.headers().contains_key(OF_LINK) => {
@@ -195,8 +215,8 @@ impl Relay {
 
     fn take_idle(&self) -> Option<SendRequest<Body>> {
         let mut idle = lock(&self.idle);
-        idle.retain(|(since, connection)| since.elapsed() < IDLE_MAX && connection.is_ready());
-        idle.pop().map(|(_, connection)| connection)
+        idle.retain(|idle| idle.since.elapsed() < IDLE_MAX && idle.connection.is_ready());
+        idle.pop().map(|idle| idle.connection)
     }
 
     /// Keeps a connection for another request, once its response has been read.
@@ -206,7 +226,7 @@ impl Relay {
             if connection.ready().await.is_ok() {
                 let mut idle = lock(&idle);
                 if idle.len() < IDLE_CONNECTIONS_MAX {
-                    idle.push((Instant::now(), connection));
+                    idle.push(Idle { since: Instant::now(), connection });
                 }
             }
         });
@@ -218,8 +238,8 @@ async fn splice(
     outer: impl AsyncRead + AsyncWrite + Unpin,
     inner: impl AsyncRead + AsyncWrite + Unpin,
 ) {
-    let ((mut from_client, mut to_client), (mut from_leader, mut to_leader)) =
-        (split(outer), split(inner));
+    let (mut from_client, mut to_client) = split(outer);
+    let (mut from_leader, mut to_leader) = split(inner);
     let up = async {
         let _ended = copy(&mut from_client, &mut to_leader).await;
     };
@@ -256,7 +276,8 @@ fn voucher(key: &[u8; 32], client: IpAddr, parts: &Parts) -> HeaderValue {
 
 fn vouched(keys: &[[u8; 32]], parts: &Parts) -> Option<IpAddr> {
     let (client, given) = parts.headers.get(VOUCHER)?.to_str().ok()?.split_once(' ')?;
-    let (client, given) = (client.parse().ok()?, hex::decode_array::<32>(given)?);
+    let client = client.parse().ok()?;
+    let given = hex::decode_array::<32>(given)?;
     keys.iter().any(|key| mac(key, client, parts).verify_slice(&given).is_ok()).then_some(client)
 }
 

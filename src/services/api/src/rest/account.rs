@@ -88,8 +88,8 @@ pub(crate) async fn fees(
     let state = app.market.live()?;
     let firm = state.ledger.account(number).ok_or_else(unknown_account)?.firm;
     let rates = state.ledger.fee_rates(firm, state.find(&symbol)?.id());
-    let [maker, taker] = rates.map(|millionths| decimal(millionths.into(), 6, 0));
-    Ok(Json(Fees { maker, taker }))
+    let fraction = |millionths: i32| decimal(millionths.into(), 6, 0);
+    Ok(Json(Fees { maker: fraction(rates.maker), taker: fraction(rates.taker) }))
 }
 
 #[derive(Debug, Serialize, ToSchema)]

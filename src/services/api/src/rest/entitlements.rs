@@ -54,7 +54,7 @@ pub(crate) async fn list(
     Owner(account): Owner,
 ) -> Result<Json<Entitlements>, ApiError> {
     app.market.live()?.ledger.account(account).ok_or_else(unknown_account)?;
-    let today = app.market.read().ledger.day().0;
+    let today = app.market.read().ledger.day_start().sequence;
     let query = move |reports: &mut Reports| {
         // Actions are carried out just before the day's first event.
         if reports.reached()?.0 < today {

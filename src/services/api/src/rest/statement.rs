@@ -97,7 +97,7 @@ pub(crate) async fn show(
         .map_err(|_| ApiError::invalid("INVALID_DATE", "date must be a day such as 2026-11-23"))?;
     app.market.live()?.ledger.account(account).ok_or_else(unknown_account)?;
     let spool = spooled_tempfile_in(MEMORY_BYTES_MAX, app.market.directory());
-    let today = app.market.read().ledger.day().0;
+    let today = app.market.read().ledger.day_start().sequence;
     let query = move |reports: &mut Reports| {
         // Only the latest day may be incomplete. After 48 hours a date is over in every zone.
         let (last, time) = reports.reached()?;

@@ -70,7 +70,7 @@ pub(crate) async fn trades(
                 let message = "endTime needs after or startTime";
                 return Err(ApiError::invalid("INVALID_PARAMETER", message));
             }
-            (Some(0), None, _) => state.ledger.day().0,
+            (Some(0), None, _) => state.ledger.day_start().sequence,
             (after, ..) => after.unwrap_or(0),
         };
         let kept = state.tape.between(id, MatchNumber(after), (start, end)).take(limit);

@@ -51,8 +51,9 @@ const UNSENT_BYTES_MAX: u32 = 64 << 10;
 /// Backoff after `accept` fails, usually for lack of file descriptors.
 const ACCEPT_BACKOFF: Duration = Duration::from_millis(50);
 
+/// Orders and cancels overtake the requests that only read.
 static POLLS: LowPriority = LowPriority::new();
-/// Apart from the polls, because a new connection may bring an order.
+/// Handshakes do not queue behind those requests, because a new connection may bring an order.
 static TLS_HANDSHAKES: LowPriority = LowPriority::new();
 
 /// The listening socket and the settings of its connections.
@@ -88,9 +89,12 @@ pub(crate) async fn serve(
                 continue;
             }
         };
-        let (tls, stop) = (tls.clone(), stop.clone());
-        // Errors are ignored: the peer disconnected or does not speak HTTP.
-        let client = proxies.as_ref().filter(|all| !all.trusts(peer.ip())).map(|_| peer.ip());
+        let tls = tls.clone();
+        let stop = stop.clone();
+        // A proxy or another server carries many clients, so its address has no limit.
+        let is_direct = proxies.as_ref().is_some_and(|proxies| !proxies.trusts(peer.ip()));
+        let client = is_direct.then(|| peer.ip());
+        // A connection's error is ignored: the peer has disconnected or does not speak HTTP.
         if let permit @ Some(_) = connections.open(client) {
             let handler =
                 Handler { router: router.clone(), header_timeout: HEADER_TIMEOUT, permit };

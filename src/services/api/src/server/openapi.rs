@@ -11,8 +11,8 @@ use utoipa::openapi::{Content, Ref, RefOr, ResponseBuilder};
 use utoipa::{Modify, OpenApi};
 
 use crate::rest::{
-    account, applications, candles, entitlements, holdings, market, order_lists, orders, session,
-    statement, trades,
+    account, applications, candles, entitlements, holdings, market, orders, session, statement,
+    trades,
 };
 
 #[derive(OpenApi)]
@@ -33,12 +33,12 @@ use crate::rest::{
         market::ticker,
         market::tickers,
         candles::candles,
-        orders::enter,
-        orders::show,
-        orders::replace,
-        orders::cancel,
-        order_lists::list,
-        order_lists::cancel_all,
+        orders::enter::enter,
+        orders::show::show,
+        orders::replace::replace,
+        orders::cancel::cancel,
+        orders::list::list,
+        orders::cancel_all::cancel_all,
         account::executions,
         account::show,
         account::fees,

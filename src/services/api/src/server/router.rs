@@ -16,8 +16,8 @@ use tower_http::catch_panic::CatchPanicLayer;
 use crate::admission::admit;
 use crate::app::App;
 use crate::rest::{
-    account, applications, candles, entitlements, holdings, market, order_lists, orders, session,
-    statement, trades,
+    account, applications, candles, entitlements, holdings, market, orders, session, statement,
+    trades,
 };
 use crate::server::openapi;
 use crate::server::page;
@@ -46,9 +46,12 @@ pub(crate) fn router(app: Arc<App>) -> Router {
         .route("/v1/marketdata/ticker", get(market::ticker))
         .route("/v1/marketdata/tickers", get(market::tickers))
         .route("/v1/marketdata/candles", get(candles::candles))
-        .route("/v1/order", post(orders::enter))
-        .route("/v1/order/{id}", get(orders::show).delete(orders::cancel).put(orders::replace))
-        .route("/v1/orders", get(order_lists::list).delete(order_lists::cancel_all))
+        .route("/v1/order", post(orders::enter::enter))
+        .route(
+            "/v1/order/{id}",
+            get(orders::show::show).delete(orders::cancel::cancel).put(orders::replace::replace),
+        )
+        .route("/v1/orders", get(orders::list::list).delete(orders::cancel_all::cancel_all))
         .route("/v1/execution", get(account::executions))
         .route("/v1/account", get(account::show))
         .route("/v1/account/fees", get(account::fees))

@@ -5,6 +5,7 @@ mod output;
 pub(crate) mod publisher;
 mod request;
 
+use std::convert::Infallible;
 use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 use std::time::Duration;
@@ -18,11 +19,13 @@ use axum::response::IntoResponse;
 use futures_util::{SinkExt as _, StreamExt as _};
 use hyper::upgrade::{OnUpgrade, Upgraded};
 use hyper_util::rt::TokioIo;
+use output::Lateness;
 use request::{Effect, Request};
 use rialto_protocol::types::AccountId;
 use serde_json::json;
 use tokio::time::{Instant, sleep, sleep_until, timeout};
 use tokio_tungstenite::WebSocketStream;
+use tokio_tungstenite::tungstenite::error::ProtocolError;
 use tokio_tungstenite::tungstenite::handshake::derive_accept_key;
 use tokio_tungstenite::tungstenite::protocol::{Role, WebSocketConfig};
 use tokio_tungstenite::tungstenite::{Bytes, Error as SocketError, Message};
@@ -31,7 +34,7 @@ use crate::admission;
 use crate::app::App;
 use crate::auth::sessions;
 use crate::hub::open_streams::Credential;
-use crate::hub::{Ending, Outbox, Topic};
+use crate::hub::{CloseReason, Outbox, Topic};
 use crate::network::connections::Permit;
 use crate::network::rate_limit::Payer;
 use crate::wire::error::ApiError;
@@ -70,51 +73,33 @@ pub(crate) async fn open(
         session: session.map(str::to_owned),
         address,
     });
-    let account = caller.map(|caller| caller.account);
-    app.viewers.clone().spawn(async move {
-        let Some(Extension(upgrade)) = upgrade else { return };
-        let Ok(upgraded) = upgrade.await else { return };
-        let config = WebSocketConfig::default()
-            .read_buffer_size(READ_BUFFER)
-            .write_buffer_size(0)
-            .max_message_size(Some(MESSAGE_MAX))
-            .max_frame_size(Some(MESSAGE_MAX));
-        let mut socket =
-            WebSocket::from_raw_socket(TokioIo::new(upgraded), Role::Server, Some(config)).await;
-        let (outbox, topics, late, unsent) = Default::default();
-        let registration = app.streams.add(&outbox, address, credential.clone());
-        let mut client = Client { app, address, account, credential, outbox, topics, late, unsent };
-        let ending = client.serve(&mut socket).await;
-        let unsent = std::mem::take(&mut client.unsent);
-        drop(client);
-        if let Some(Ending { reason, .. }) = ending {
-            tracing::debug!("closing the WebSocket of {address}: {reason}");
-        }
-        let _timed_out = timeout(CLOSE_TIMEOUT, close(&mut socket, unsent, ending)).await;
-        drop((permit, registration));
-    });
+    let client = Client {
+        app: Arc::clone(&app),
+        address,
+        account: caller.map(|caller| caller.account),
+        credential,
+        outbox: Arc::default(),
+        topics: Vec::new(),
+        lateness: Lateness::default(),
+        unsent: Bytes::new(),
+        idle_since: Instant::now(),
+        wake_at: Instant::now() + PING_INTERVAL,
+        is_throttled: false,
+    };
+    if let Some(Extension(upgrade)) = upgrade {
+        app.stream_runtime.spawn(async move {
+            if let Ok(upgraded) = upgrade.await {
+                run(client, upgraded).await;
+            }
+            drop(permit);
+        });
+    }
     let accept = derive_accept_key(headers[SEC_WEBSOCKET_KEY].as_bytes());
     let switch = [(CONNECTION, "upgrade"), (UPGRADE, "websocket")];
     Ok((StatusCode::SWITCHING_PROTOCOLS, switch, [(SEC_WEBSOCKET_ACCEPT, accept)]))
 }
 
-/// The closing handshake. Without an `ending` the client began it, or has disconnected.
-async fn close(socket: &mut WebSocket, mut unsent: Bytes, ending: Option<Ending>) {
-    if let Some(ending) = ending
-        && (output::write(socket, &mut unsent).await.is_err()
-            || socket.send(ending.frame()).await.is_err())
-    {
-        return;
-    }
-    // Reading also sends the reply to the client's Close frame.
-    while let Some(Ok(_)) = socket.next().await {}
-    // After an invalid frame nothing more can be read. Closing a socket with unread data resets the
-    // connection, so the client first gets time to receive the Close frame.
-    if matches!(ending, Some(Ending::TOO_LARGE | Ending::NOT_UTF8 | Ending::BAD_FRAME)) {
-        sleep(CLOSE_TIMEOUT).await;
-    }
-}
-
+/// A client of the WebSocket, and its subscriptions.
 struct Client {
     app: Arc<App>,
     address: IpAddr,
@@ -123,75 +108,134 @@ struct Client {
     account: Result<AccountId, ApiError>,
     credential: Option<Credential>,
     outbox: Arc<Outbox>,
-    /// The client's subscriptions.
     topics: Vec<Topic>,
-    late: output::Lateness,
+    lateness: Lateness,
     /// The rest of a write, which must precede a Close frame.
     unsent: Bytes,
+    /// When the client's last message arrived, or when the throttling after it ends.
+    idle_since: Instant,
+    /// When the client is pinged, or, while it is throttled, when it is read again.
+    wake_at: Instant,
+    /// A client that exceeds its rate gets backpressure: it is not read until the rate allows.
+    is_throttled: bool,
+}
+
+/// The end of a WebSocket.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum End {
+    /// The client has sent a Close frame, or the connection has failed.
+    ByClient,
+    ByServer(CloseReason),
+}
+
+impl From<CloseReason> for End {
+    fn from(reason: CloseReason) -> Self {
+        Self::ByServer(reason)
+    }
+}
+
+/// Serves a client from its upgrade until the end of the closing handshake.
+async fn run(mut client: Client, upgraded: Upgraded) {
+    let config = WebSocketConfig::default()
+        .read_buffer_size(READ_BUFFER)
+        .write_buffer_size(0)
+        .max_message_size(Some(MESSAGE_MAX))
+        .max_frame_size(Some(MESSAGE_MAX));
+    let mut socket =
+        WebSocket::from_raw_socket(TokioIo::new(upgraded), Role::Server, Some(config)).await;
+    let address = client.address;
+    let _registration = client.app.streams.add(&client.outbox, address, client.credential.clone());
+    let Err(end) = client.serve(&mut socket).await;
+    let unsent = std::mem::take(&mut client.unsent);
+    // This ends the subscriptions, so that nothing more is queued during the handshake.
+    drop(client);
+    if let End::ByServer(reason) = end {
+        tracing::debug!("closing the WebSocket of {address}: {}", reason.text);
+    }
+    let _timed_out = timeout(CLOSE_TIMEOUT, close(&mut socket, unsent, end)).await;
+}
+
+/// The closing handshake.
+async fn close(socket: &mut WebSocket, mut unsent: Bytes, end: End) {
+    if let End::ByServer(reason) = end {
+        let is_sent = output::write(socket, &mut unsent).await.is_ok()
+            && socket.send(reason.frame()).await.is_ok();
+        if !is_sent {
+            return;
+        }
+    }
+    // Reading also sends the reply to the client's Close frame.
+    while let Some(Ok(_)) = socket.next().await {}
+    // After an invalid frame nothing more can be read. Closing a socket with unread data resets the
+    // connection, so the client first gets time to receive the Close frame.
+    let invalid_frames = [CloseReason::TOO_LARGE, CloseReason::NOT_UTF8, CloseReason::BAD_FRAME];
+    if invalid_frames.map(End::ByServer).contains(&end) {
+        sleep(CLOSE_TIMEOUT).await;
+    }
 }
 
 impl Client {
-    /// Serves the client. Returns why the server ends the connection, or `None` if the client does.
-    async fn serve(&mut self, socket: &mut WebSocket) -> Option<Ending> {
+    /// Serves the client until either side ends the connection.
+    async fn serve(&mut self, socket: &mut WebSocket) -> Result<Infallible, End> {
         let outbox = Arc::clone(&self.outbox);
-        let mut idle_since = Instant::now();
-        // When the client is pinged, or, while it is throttled, when it is read again.
-        let mut wake_at = idle_since + PING_INTERVAL;
-        let mut is_throttled = false;
-        let payer = self.account.as_ref().map_or(self.address.into(), |own| Payer::Account(*own));
         loop {
-            let message = tokio::select! {
-                received = socket.next(), if !is_throttled => {
-                    let (cost, reply) = match received? {
-                        Ok(Message::Close(_)) => return None,
-                        Ok(message) => self.handle(&message),
-                        Err(error) => return ending_after(&error),
-                    };
-                    // A fast sender gets backpressure: it is not read until its rate allows.
-                    let now = Instant::now();
-                    let wait = self.app.message_limiter.charge(payer, cost, now.into_std());
-                    (idle_since, is_throttled) = (now + wait, !wait.is_zero());
-                    wake_at = if is_throttled { idle_since } else { now + PING_INTERVAL };
-                    let Some(reply) = reply else { continue };
-                    reply
+            let reply = tokio::select! {
+                received = socket.next(), if !self.is_throttled => {
+                    let received = received.ok_or(End::ByClient)?;
+                    self.on_message(&received.map_err(|error| end_after(&error))?)?
                 }
-                next = outbox.next() => {
-                    // An idle stream does not keep its memory.
-                    if let Err(ending) = Box::pin(self.send(next, socket)).await {
-                        return ending;
-                    }
-                    continue;
+                item = outbox.next() => {
+                    // Boxed, so that an idle stream does not keep the memory of this future.
+                    Box::pin(self.send(item, socket)).await?;
+                    None
                 }
-                () = sleep_until(wake_at) => {
-                    wake_at += PING_INTERVAL;
-                    if std::mem::take(&mut is_throttled) {
-                        continue;
-                    }
-                    if idle_since.elapsed() > 3 * PING_INTERVAL {
-                        return Some(Ending::SILENT);
-                    }
-                    Message::Ping(Vec::new().into())
-                }
+                () = sleep_until(self.wake_at) => self.on_timer()?,
             };
-            match timeout(SEND_TIMEOUT, socket.send(message)).await {
-                Ok(sent) => sent.ok()?,
-                Err(_) => return Some(Ending::TOO_SLOW),
+            if let Some(reply) = reply {
+                let sent = timeout(SEND_TIMEOUT, socket.send(reply)).await;
+                sent.map_err(|_| CloseReason::TOO_SLOW)?.map_err(|_| End::ByClient)?;
             }
         }
     }
 
-    /// Handles a client's message. Returns how many messages it counts as, which is one for each
-    /// snapshot that it asks for, and the error message to send, if any.
-    fn handle(&mut self, message: &Message) -> (u64, Option<Message>) {
+    /// Handles a client's message. Returns the error message to send, if any.
+    fn on_message(&mut self, message: &Message) -> Result<Option<Message>, End> {
         let started = match message {
             Message::Text(text) => self.apply(text),
             Message::Binary(_) => Err(ApiError::invalid("INVALID_BODY", "send text frames")),
-            Message::Ping(_) | Message::Pong(_) | Message::Close(_) | Message::Frame(_) => Ok(0),
+            Message::Ping(_) | Message::Pong(_) | Message::Frame(_) => Ok(0),
+            Message::Close(_) => return Err(End::ByClient),
         };
-        match started {
-            Ok(started) => (started.max(1) as u64, None),
-            Err(error) => (1, Some(error_message(&error))),
+        // A message counts once for each snapshot that it asks for.
+        let snapshots = started.as_ref().copied().unwrap_or(0);
+        self.charge(snapshots.max(1) as u64);
+        Ok(started.err().as_ref().map(error_message))
+    }
+
+    /// Counts messages against the client's rate, and throttles it if that is exceeded.
+    fn charge(&mut self, count: u64) {
+        let payer = match self.account {
+            Ok(account) => Payer::Account(account),
+            Err(_) => Payer::Address(self.address),
+        };
+        let now = Instant::now();
+        let wait = self.app.message_limiter.charge(payer, count, now.into_std());
+        self.is_throttled = !wait.is_zero();
+        self.idle_since = now + wait;
+        self.wake_at = now + if self.is_throttled { wait } else { PING_INTERVAL };
+    }
+
+    /// Ends the throttling, or else returns a ping for an idle client.
+    fn on_timer(&mut self) -> Result<Option<Message>, End> {
+        self.wake_at += PING_INTERVAL;
+        if self.is_throttled {
+            self.is_throttled = false;
+            return Ok(None);
         }
+        if self.idle_since.elapsed() > 3 * PING_INTERVAL {
+            return Err(CloseReason::SILENT.into());
+        }
+        Ok(Some(Message::Ping(Bytes::new())))
     }
 
     /// Applies a request, wholly or not at all. Returns how many subscriptions it starts.
@@ -220,16 +264,15 @@ impl Drop for Client {
     }
 }
 
-/// The Close frame that answers a read error; `None` if the connection itself has failed.
-fn ending_after(error: &SocketError) -> Option<Ending> {
-    use tokio_tungstenite::tungstenite::error::ProtocolError::ResetWithoutClosingHandshake;
+/// The end of a connection after a read error.
+fn end_after(error: &SocketError) -> End {
     match error {
-        SocketError::Capacity(_) => Some(Ending::TOO_LARGE),
-        SocketError::Utf8(_) => Some(Ending::NOT_UTF8),
-        SocketError::Protocol(error) if *error != ResetWithoutClosingHandshake => {
-            Some(Ending::BAD_FRAME)
+        SocketError::Capacity(_) => CloseReason::TOO_LARGE.into(),
+        SocketError::Utf8(_) => CloseReason::NOT_UTF8.into(),
+        SocketError::Protocol(error) if *error != ProtocolError::ResetWithoutClosingHandshake => {
+            CloseReason::BAD_FRAME.into()
         }
-        _ => None,
+        _ => End::ByClient,
     }
 }
 

@@ -24,10 +24,11 @@ pub(crate) fn runtime() -> io::Result<Runtime> {
     Builder::new_multi_thread().worker_threads(threads).thread_name("streams").enable_time().build()
 }
 
-/// Publishes market data. A tick waits until the last one is written, so a larger crowd gets fewer
-/// updates instead of older ones.
+/// Publishes market data. A tick waits until the last one is written, so with more subscribers each
+/// gets fewer updates instead of older ones.
 pub(crate) async fn publish(app: &App) -> ! {
-    let (mut ticks, mut second) = (interval(TICK), Instant::now());
+    let mut ticks = interval(TICK);
+    let mut second = Instant::now();
     ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
     loop {
         ticks.tick().await;
@@ -37,10 +38,11 @@ pub(crate) async fn publish(app: &App) -> ! {
         }
         let began = Instant::now();
         let is_second = began + TICK / 2 >= second;
-        let idle = app.hub.tick(&app.market.books.read(), due, is_second);
-        idle.wake();
-        // Tasks that another thread has woken run in that order.
-        let _shutdown = app.viewers.spawn(async {}).await;
+        let wakeups = app.hub.tick(&app.market.books.read(), due, is_second);
+        wakeups.wake();
+        // The runtime runs the tasks that another thread wakes in that order, so this empty task
+        // ends after the clients have had their turns.
+        let _shutdown = app.stream_runtime.spawn(async {}).await;
         if is_second {
             second = began + SECOND.max(SLOW_SHARE * began.elapsed());
         }

@@ -122,8 +122,12 @@ impl OrderConditions {
 }
 
 fn kind(is_market: bool, conditions: Conditions) -> &'static str {
-    [["LIMIT", "MARKET"], ["STOP_LIMIT", "STOP"]][usize::from(conditions.stop().is_some())]
-        [usize::from(is_market)]
+    match conditions.stop() {
+        Some(_) if is_market => "STOP",
+        Some(_) => "STOP_LIMIT",
+        None if is_market => "MARKET",
+        None => "LIMIT",
+    }
 }
 
 const fn lapse(lapse: Lapse) -> &'static str {
@@ -193,7 +197,9 @@ fn unless_zero(number: u64) -> Option<String> {
 /// An order of today. `None` if its instrument is unknown, which a valid event log rules out.
 pub(crate) fn order(state: &State, order: &ledger::Order) -> Option<Order> {
     let instrument = state.view().instrument(order.instrument)?;
-    let (details, scale) = (state.ledger.find(order.reference)?.1, Scale::of(instrument));
+    let details = state.ledger.find(order.reference)?.details;
+    let scale = Scale::of(instrument);
+    // An order whose fills were all busted counts as new again.
     let status = match order.status() {
         Status::PartiallyFilled if order.net_executed() == 0 => Status::New,
         status => status,

@@ -7,13 +7,13 @@ use crate::wire::error::ApiError;
 
 /// The error for an order that was rejected with this reason code.
 pub(crate) fn rejected(number: u16) -> ApiError {
-    let (code, message) = reason(number);
-    ApiError::new(StatusCode::UNPROCESSABLE_ENTITY, code, message)
+    let reason = reason(number);
+    ApiError::new(StatusCode::UNPROCESSABLE_ENTITY, reason.code, reason.description)
 }
 
 #[cfg(test)]
 mod tests {
-    use rialto_broker::refusal::REASONS;
+    use rialto_broker::refusal::{REASONS, Reason};
 
     use super::*;
 
@@ -24,7 +24,7 @@ mod tests {
 
         let page = concat!(env!("CARGO_MANIFEST_DIR"), "/../../../docs/connecting/api.md");
         let page = std::fs::read_to_string(page).unwrap();
-        for (number, code, _) in REASONS {
+        for Reason { number, code, .. } in REASONS {
             let row = format!("| `{code}` | 0x{number:02X} |\n");
             let is_sent = number != PROCESSING_ERROR;
             assert_eq!(page.contains(&row), is_sent, "the row {row} in docs/connecting/api.md");

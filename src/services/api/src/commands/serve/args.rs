@@ -8,12 +8,8 @@ use std::path::PathBuf;
 use std::str::FromStr;
 
 use rialto_broker::failure::Failure;
-use rialto_client::Credentials;
-use rialto_config::secrets::PortSecrets;
 use rialto_config::venue::{Endpoint, Program, Venue};
-use rialto_control_plane::ControlPlane;
-use rialto_control_plane::registry::Grant;
-use rialto_protocol::types::{AccountId, PortName, PortSecret};
+use rialto_protocol::types::{AccountId, PortName};
 use rialto_reports::{Location, SealKey};
 
 use crate::auth::keys;
@@ -57,13 +53,13 @@ pub(crate) struct Args {
     pub(crate) history: Option<Location>,
     /// The exchange's order-entry address. Without it the server offers no trading.
     #[arg(long, value_name = "ADDRESS:PORT", requires_all = ["user", "secrets"])]
-    connect: Option<SocketAddr>,
+    pub(crate) connect: Option<SocketAddr>,
     /// The order-entry port (login) to use; the accounts of its firm can trade through this server.
     #[arg(long, value_name = "PORT", value_parser = port)]
     pub(crate) user: Option<PortName>,
     /// The file with the port's secret.
     #[arg(long, value_name = "FILE")]
-    secrets: Option<PathBuf>,
+    pub(crate) secrets: Option<PathBuf>,
     /// The file of API keys, which `rialto api key` writes.
     #[arg(long, value_name = "FILE")]
     pub(crate) keys: Option<PathBuf>,
@@ -136,29 +132,6 @@ fn port(text: &str) -> Result<PortName, String> {
     name.ok_or_else(|| "a port name must be at most 6 printable characters".to_owned())
 }
 
-/// How the server logs in to order entry.
-#[derive(Clone, Debug)]
-pub(crate) enum Login {
-    /// A port of its own, which it always holds.
-    Own(Credentials),
-    /// The venue's port, which it holds while its node leads. The grant has the secret.
-    Shared(PortName, Grant),
-}
-
-impl Login {
-    pub(crate) fn credentials(&self, leads: bool) -> Option<Credentials> {
-        match self {
-            Self::Own(credentials) => Some(*credentials),
-            Self::Shared(port, grant) if leads => credentials(*port, &grant.order_secret()?),
-            Self::Shared(..) => None,
-        }
-    }
-}
-
-fn credentials(port: PortName, secret: &PortSecret) -> Option<Credentials> {
-    Credentials::new(&port.text(), &secret.reveal())
-}
-
 impl Args {
     /// Takes the options that are not given from the tables of a venue.
     pub(crate) fn complete(&mut self, venue: &Venue) -> Result<(), String> {
@@ -194,31 +167,12 @@ impl Args {
         self.rate.unwrap_or(RATE)
     }
 
-    /// The limits on connections: in all, and per address.
-    pub(crate) fn connections(&self) -> (usize, usize) {
-        let each = self.connections_each.unwrap_or(CONNECTIONS_EACH);
-        (self.connections_max.unwrap_or(CONNECTIONS_MAX), each)
+    pub(crate) fn connections_max(&self) -> usize {
+        self.connections_max.unwrap_or(CONNECTIONS_MAX)
     }
 
-    /// The address and the login of order entry; `None` if the server offers no trading.
-    pub(crate) fn order_entry(
-        &self,
-        plane: &ControlPlane,
-    ) -> Result<Option<(SocketAddr, Login)>, Failure> {
-        if let (Some(address), Some(port), Some(path)) = (self.connect, self.user, &self.secrets) {
-            let secrets = PortSecrets::read(path)?;
-            let own = secrets.get(port).and_then(|secret| credentials(port, secret));
-            let own = own.ok_or_else(|| Failure::NoSecret { path: path.clone(), port })?;
-            return Ok(Some((address, Login::Own(own))));
-        }
-        Ok(plane.venue().and_then(|venue| {
-            let port =
-                self.user.filter(|user| venue.api.port.map(PortName::upper) == Some(*user))?;
-            Some((
-                venue.own(Endpoint::OrderEntry).into(),
-                Login::Shared(port, plane.grant().clone()),
-            ))
-        }))
+    pub(crate) fn connections_each(&self) -> usize {
+        self.connections_each.unwrap_or(CONNECTIONS_EACH)
     }
 }
 

@@ -4,14 +4,14 @@ use axum::extract::ws::close_code::{AGAIN, AWAY, INVALID, POLICY, PROTOCOL, SIZE
 use tokio_tungstenite::tungstenite::Message;
 use tokio_tungstenite::tungstenite::protocol::CloseFrame;
 
-/// The content of a Close frame: a code of RFC 6455, and a reason that begins with a stable word.
+/// The content of a Close frame: a code of RFC 6455, and a text that begins with a stable word.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Ending {
+pub(crate) struct CloseReason {
     code: u16,
-    pub(crate) reason: &'static str,
+    pub(crate) text: &'static str,
 }
 
-impl Ending {
+impl CloseReason {
     pub(crate) const SHUTDOWN: Self = Self::new(AWAY, "SHUTDOWN: the server stops; reconnect");
     pub(crate) const STALLED: Self =
         Self::new(AGAIN, "STALLED: this server's view is not current; reconnect later");
@@ -33,12 +33,12 @@ impl Ending {
     pub(crate) const NOT_UTF8: Self = Self::new(INVALID, "NOT_UTF8: text must be UTF-8");
     pub(crate) const BAD_FRAME: Self = Self::new(PROTOCOL, "BAD_FRAME: a frame violates RFC 6455");
 
-    const fn new(code: u16, reason: &'static str) -> Self {
-        assert!(reason.len() <= 123, "a control frame has 125 bytes, two of them for the code");
-        Self { code, reason }
+    const fn new(code: u16, text: &'static str) -> Self {
+        assert!(text.len() <= 123, "a control frame has 125 bytes, two of them for the code");
+        Self { code, text }
     }
 
     pub(crate) fn frame(self) -> Message {
-        Message::Close(Some(CloseFrame { code: self.code.into(), reason: self.reason.into() }))
+        Message::Close(Some(CloseFrame { code: self.code.into(), reason: self.text.into() }))
     }
 }

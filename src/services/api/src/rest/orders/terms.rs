@@ -1,18 +1,16 @@
-//! The terms of new orders and replaces, and their translation to OUCH messages.
+//! The JSON bodies of new orders and replaces, and their validation.
 
-use rialto_broker::ledger::{Details, Order};
+use rialto_broker::ledger::Order;
 use rialto_broker::terms::{Invalid, Terms as OrderTerms};
 use rialto_market_data::views::Instrument;
 use rialto_protocol::types::{
     ClientOrderId, Conditions, Cross, Date, Price, Quantity, Side as WireSide,
     TimeInForce as WireTime,
 };
-use rialto_runtime::agent::real_time;
 use serde::Deserialize;
 use utoipa::ToSchema;
 
 use crate::market::State;
-use crate::order_entry::OrderRequest;
 use crate::wire::error::ApiError;
 use crate::wire::number::{Scale, parse};
 
@@ -108,7 +106,7 @@ pub(crate) struct NewOrder {
         max_length = 36,
         pattern = "^[A-Za-z0-9._/:-]+$"
     )]
-    client_order_id: Option<String>,
+    pub(super) client_order_id: Option<String>,
 }
 
 #[derive(Clone, Debug, Deserialize, ToSchema)]
@@ -131,60 +129,88 @@ pub(crate) struct Terms {
 }
 
 impl NewOrder {
-    pub(super) fn terms(
-        &self,
-        instrument: &Instrument,
-    ) -> Result<(OrderTerms, ClientOrderId), ApiError> {
-        let stop = match (matches!(self.r#type, Kind::Stop | Kind::StopLimit), &self.stop_price) {
-            (true, Some(text)) => price(text, instrument)?,
-            (false, None) => Price(0),
-            _ => {
-                return Err(ApiError::invalid(
-                    "INVALID_PRICE",
-                    "STOP and STOP_LIMIT need a stopPrice, and no other type has one",
-                ));
-            }
-        };
+    /// Validates all fields but the symbol and the client order id.
+    pub(super) fn terms(&self, instrument: &Instrument) -> Result<OrderTerms, ApiError> {
+        let stop = self.stop_price(instrument)?;
         let quantity = quantity(&self.quantity)?;
-        let price = match (self.r#type, &self.price) {
-            (Kind::Limit | Kind::StopLimit, Some(text)) => price(text, instrument)?,
-            (Kind::Market | Kind::Stop, None) => Price::MARKET,
+        let price = self.limit_price(instrument)?;
+        let mut terms = OrderTerms::new(instrument.symbol(), self.side()?, quantity.0, price);
+        terms.conditions.stop = stop;
+        terms.conditions.last_date = self.last_date()?;
+        terms.time_in_force = self.time_in_force.byte();
+        terms.is_fill_or_kill = self.time_in_force == TimeInForce::Fok;
+        terms.is_post_only = self.post_only;
+        if let Some(text) = &self.display_quantity {
+            terms.max_floor = display_quantity(text)?;
+        }
+        if self.hidden {
+            terms.display = b'N';
+        }
+        if let Some(auction) = self.auction {
+            terms.cross = auction.cross().byte();
+        }
+        Ok(terms)
+    }
+
+    /// 0 unless this is a stop order.
+    fn stop_price(&self, instrument: &Instrument) -> Result<Price, ApiError> {
+        match (self.r#type, &self.stop_price) {
+            (Kind::Stop | Kind::StopLimit, Some(text)) => price(text, instrument),
+            (Kind::Limit | Kind::Market, None) => Ok(Price(0)),
+            _ => {
+                let message = "STOP and STOP_LIMIT need a stopPrice, and no other type has one";
+                Err(ApiError::invalid("INVALID_PRICE", message))
+            }
+        }
+    }
+
+    fn limit_price(&self, instrument: &Instrument) -> Result<Price, ApiError> {
+        match (self.r#type, &self.price) {
+            (Kind::Limit | Kind::StopLimit, Some(text)) => price(text, instrument),
+            (Kind::Market | Kind::Stop, None) => Ok(Price::MARKET),
             (Kind::Limit | Kind::StopLimit, None) => {
-                return Err(ApiError::invalid("INVALID_PRICE", "a limit order needs a price"));
+                Err(ApiError::invalid("INVALID_PRICE", "a limit order needs a price"))
             }
             (Kind::Market | Kind::Stop, Some(_)) => {
-                let message = "a market order must not have a price";
-                return Err(ApiError::invalid("INVALID_PRICE", message));
+                Err(ApiError::invalid("INVALID_PRICE", "a market order must not have a price"))
             }
-        };
-        let side = match (self.side, self.short) {
-            (Side::Buy, false) => WireSide::Buy,
-            (Side::Sell, false) => WireSide::Sell,
-            (Side::Sell, true) => WireSide::SellShort,
-            (Side::Buy, true) => {
-                return Err(ApiError::invalid("INVALID_BODY", "only a sale can be short"));
+        }
+    }
+
+    fn side(&self) -> Result<WireSide, ApiError> {
+        match self.side {
+            Side::Buy if self.short => {
+                Err(ApiError::invalid("INVALID_BODY", "only a sale can be short"))
             }
-        };
-        let mut terms = OrderTerms::new(instrument.symbol(), side, quantity.0, price);
+            Side::Buy => Ok(WireSide::Buy),
+            Side::Sell if self.short => Ok(WireSide::SellShort),
+            Side::Sell => Ok(WireSide::Sell),
+        }
+    }
+
+    /// The last date of an order that outlives the day, and 0 for any other.
+    fn last_date(&self) -> Result<u32, ApiError> {
         let date = self.expire_date.as_deref().map(str::parse::<Date>);
-        (terms.time_in_force, terms.conditions.last_date) = match (self.time_in_force, date) {
-            (TimeInForce::Day, None) => (WireTime::Day.byte(), 0),
-            (TimeInForce::Ioc | TimeInForce::Fok, None) => (WireTime::ImmediateOrCancel.byte(), 0),
-            (TimeInForce::Gtc, None) => (Conditions::GOOD_TILL_CANCELED, Conditions::NO_DATE),
-            (TimeInForce::Gtd, Some(Ok(date))) => (Conditions::GOOD_TILL_CANCELED, date.number()),
+        match (self.time_in_force, date) {
+            (TimeInForce::Day | TimeInForce::Ioc | TimeInForce::Fok, None) => Ok(0),
+            (TimeInForce::Gtc, None) => Ok(Conditions::NO_DATE),
+            (TimeInForce::Gtd, Some(Ok(date))) => Ok(date.number()),
             _ => {
-                return Err(ApiError::invalid(
-                    "INVALID_BODY",
-                    "GTD, and no other timeInForce, needs an expireDate as YYYY-MM-DD",
-                ));
+                let message = "GTD, and no other timeInForce, needs an expireDate as YYYY-MM-DD";
+                Err(ApiError::invalid("INVALID_BODY", message))
             }
-        };
-        (terms.conditions.stop, terms.is_post_only) = (stop, self.post_only);
-        terms.is_fill_or_kill = self.time_in_force == TimeInForce::Fok;
-        terms.max_floor = self.display_quantity.as_deref().map_or(Ok(0), display_quantity)?;
-        terms.display = if self.hidden { b'N' } else { terms.display };
-        terms.cross = self.auction.map_or(terms.cross, |auction| auction.cross().byte());
-        Ok((terms, client_id(self.client_order_id.as_deref())?))
+        }
+    }
+}
+
+impl TimeInForce {
+    /// Its value in OUCH, where FOK is an immediate order with a minimum quantity.
+    const fn byte(self) -> u8 {
+        match self {
+            Self::Day => WireTime::Day.byte(),
+            Self::Ioc | Self::Fok => WireTime::ImmediateOrCancel.byte(),
+            Self::Gtc | Self::Gtd => Conditions::GOOD_TILL_CANCELED,
+        }
     }
 }
 
@@ -198,6 +224,7 @@ impl Auction {
     }
 }
 
+/// The error for terms that cannot be sent. `price` selects the tick size that it names.
 pub(super) fn refusal(
     invalid: Invalid,
     price: Price,
@@ -212,95 +239,53 @@ pub(super) fn refusal(
             let tick = Scale::of(instrument).price(Price(state.view().ticks(instrument).at(price)));
             ApiError::invalid("INVALID_PRICE", format!("{} {tick}", invalid.text()))
         }
-        _ => ApiError::invalid("INVALID_BODY", invalid.text()),
+        Invalid::Unsupported(text) => ApiError::invalid("INVALID_BODY", text),
     }
 }
 
-/// The new terms that a replace asks for.
+/// The terms that a replace asks for. A term that is `None` stays as it is.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Amendment {
-    stop: Option<Price>,
-    price: Price,
-    /// The executed shares without busted ones, and the shares that are to be open. `None` keeps
-    /// them.
-    quantity: Option<Quantity>,
+pub(super) struct NewTerms {
+    pub(super) price: Price,
+    pub(super) stop: Option<Price>,
+    /// The executed shares without busted ones, plus the shares that are to be open.
+    pub(super) quantity: Option<Quantity>,
     pub(super) client_order_id: ClientOrderId,
 }
 
 impl Terms {
-    pub(super) fn parse(&self, order: &Order, of: &Instrument) -> Result<Amendment, ApiError> {
+    /// Validates the fields of a replace of `order`.
+    pub(super) fn parse(
+        &self,
+        order: &Order,
+        instrument: &Instrument,
+    ) -> Result<NewTerms, ApiError> {
         let client_order_id = client_id(self.client_order_id.as_deref())?;
         let quantity = self.quantity.as_deref().map(quantity).transpose()?;
-        let stop = self.stop_price.as_deref().map(|text| price(text, of)).transpose()?;
+        let stop = self.stop_price.as_deref().map(|text| price(text, instrument)).transpose()?;
         let price = match &self.price {
-            Some(text) => price(text, of)?,
+            Some(text) => price(text, instrument)?,
             None if quantity.is_some() || stop.is_some() => order.price,
             None => return Err(ApiError::invalid("INVALID_BODY", "give a price or a quantity")),
         };
-        Ok(Amendment { stop, price, quantity, client_order_id })
+        Ok(NewTerms { price, stop, quantity, client_order_id })
     }
 }
 
-impl Amendment {
-    /// Whether an existing order is the result of this replace of `original`.
-    pub(super) fn has_made(
-        &self,
-        (existing, details): (&Order, &Details),
-        original: &Order,
-    ) -> bool {
-        details.predecessor == original.reference
-            && details.asked_price == self.price
-            && self.stop.is_none_or(|stop| details.conditions.stop == stop)
-            && self
-                .quantity
-                .is_none_or(|asked| existing.asked_quantity - details.busted_before == asked.0)
-    }
-
-    pub(super) fn request(
-        &self,
-        (order, details): (&Order, &Details),
-        instrument: &Instrument,
-        state: &State,
-    ) -> Result<OrderRequest, ApiError> {
-        if self.stop.is_some() && details.conditions.stop().is_none() {
-            return Err(ApiError::invalid("INVALID_BODY", "only a stop order takes a stopPrice"));
-        }
-        let original @ mut terms = OrderTerms::of(order, details);
-        (terms.price, terms.quantity) =
-            (self.price, self.quantity.map_or(terms.quantity, |it| it.0));
-        terms.conditions.stop = self.stop.unwrap_or(terms.conditions.stop);
-        let listing = (instrument.defined.event.lot_size, state.view().ticks(instrument));
-        let made = terms.replace(&original, listing, state.ledger.rules(), real_time());
-        let (message, mut options) =
-            made.map_err(|why| refusal(why, self.price, instrument, state))?;
-        options.client_order_id = self.client_order_id;
-        Ok(OrderRequest::Replace {
-            order: order.reference,
-            message,
-            options,
-            conditions: terms.conditions,
-        })
-    }
-}
-
-fn client_id(text: Option<&str>) -> Result<ClientOrderId, ApiError> {
+pub(super) fn client_id(text: Option<&str>) -> Result<ClientOrderId, ApiError> {
     let message = "clientOrderId must have 1 to 36 letters, digits and the signs `._-/:`";
     let error = || ApiError::invalid("INVALID_CLIENT_ORDER_ID", message);
     text.map_or(Ok(ClientOrderId::NONE), |text| ClientOrderId::new(text).ok_or_else(error))
 }
 
 fn price(text: &str, instrument: &Instrument) -> Result<Price, ApiError> {
-    let tick = decimal_tick(instrument);
-    let price = Scale::of(instrument).parse(text);
-    let price = price.filter(|price| (1..=Price::MAX.0).contains(&price.0));
+    let scale = Scale::of(instrument);
+    let price = scale.parse(text).filter(|price| (1..=Price::MAX.0).contains(&price.0));
     price.ok_or_else(|| {
+        let tick = scale.price(Price(instrument.defined.event.tick_size));
         let message = format!("price must be a decimal such as \"25.00\", a multiple of {tick}");
         ApiError::invalid("INVALID_PRICE", message)
     })
-}
-
-fn decimal_tick(instrument: &Instrument) -> String {
-    Scale::of(instrument).price(Price(instrument.defined.event.tick_size))
 }
 
 fn quantity(text: &str) -> Result<Quantity, ApiError> {

@@ -1,10 +1,18 @@
 //! Tests of the ledger, driven by events as the log has them.
 
+mod engine;
+
+use std::path::Path;
+
 use rialto_protocol::types::event::{
-    AccountDefined, Canceled, CurrencyDefined, DayStarted, FeeSet, FillBusted, InstrumentDefined,
-    OrderIdentified, PortDefined, Rejected, SelfMatchCanceled,
+    Accepted, AccountDefined, BalanceChanged, Canceled, CurrencyDefined, DayStarted, Event,
+    EventHeader, Executed, FeeSet, FillBusted, InstrumentDefined, OrderIdentified, PortDefined,
+    Rejected, Replaced, SelfMatchCanceled,
 };
-use rialto_protocol::types::{FirmId, Record, RiskScope, UserRefNum};
+use rialto_protocol::types::{
+    AccountStatus, AssetKind, CancelReason, InstrumentId, Price, Quantity, Record, RiskScope, Side,
+    UserRefNum,
+};
 use zerocopy::FromZeros;
 
 use super::*;
@@ -30,11 +38,37 @@ macro_rules! apply {
     }};
 }
 
+/// The settings of our port's ledger that keeps everything in memory.
+fn in_memory() -> Settings {
+    let port = PortName::new("ALFA01");
+    Settings { port, tracks_accounts: true, scope: Scope::Account, spill_directory: None }
+}
+
+fn spilling_to(directory: &Path) -> Settings {
+    Settings { spill_directory: Some(directory.to_owned()), ..in_memory() }
+}
+
+/// An order's own fills, from a ledger that keeps everything in memory.
+fn fills_of(ledger: &Ledger, order: OrderRef) -> impl Iterator<Item = &Fill> {
+    ledger.accounts[&OWN].fills.iter().filter(move |fill| fill.order == order)
+}
+
+/// The references of all orders in memory, oldest first.
+fn references(ledger: &Ledger) -> Vec<OrderRef> {
+    let mut references: Vec<_> = ledger.orders.keys().copied().collect();
+    references.sort_unstable();
+    references
+}
+
 impl Fixture {
-    /// A day with an account of our firm and one of another.
     fn begin() -> Self {
-        let port = PortName::new("ALFA01");
-        let mut fixture = Self { ledger: Ledger::new(port, true), sequence: 0 };
+        Self::with(in_memory())
+    }
+
+    /// A day with an account of our firm and one of another.
+    fn with(settings: Settings) -> Self {
+        let port = settings.port;
+        let mut fixture = Self { ledger: Ledger::new(settings), sequence: 0 };
         apply!(fixture, DayStarted {});
         apply!(fixture, CurrencyDefined { currency: USD, cash_decimals: 4 });
         for (account, firm) in [(OWN, 1), (FOREIGN, 2)] {
@@ -165,8 +199,8 @@ fn a_replacement_inherits_the_fills_of_the_original() {
     let known = fixture.ledger.order(order).unwrap();
     assert_eq!((known.account, known.price, known.is_buy), (OWN, price, true));
     assert_eq!((known.quantity, known.executed), (20, 4));
-    assert_eq!(fixture.ledger.account(OWN).unwrap().orders, [original, order]);
-    assert_eq!(fixture.ledger.last_of(original), fixture.ledger.order(order));
+    assert_eq!(references(&fixture.ledger), [original, order]);
+    assert_eq!(fixture.ledger.find_last(original).as_ref(), fixture.ledger.order(order));
 
     // The replacement's totals include the fill, until it is busted.
     let (price, quantity) = (Price(100), Quantity(4));
@@ -196,7 +230,7 @@ fn a_bust_restores_balances_and_a_new_day_clears_the_ledger() {
     let account = fixture.ledger.account(OWN).unwrap();
     assert_eq!((account.cash[&USD], account.shares[&ACME]), (1_000_000, 0));
     assert!(account.fills[0].is_busted);
-    assert!(fixture.ledger.take_changes().contains(&Change::Amended(OWN)));
+    assert!(fixture.ledger.take_changes().contains(&Change::Amended { account: OWN }));
     apply!(fixture, DayStarted {});
     assert!(fixture.ledger.account(OWN).is_none() && fixture.ledger.order(order).is_none());
     assert_eq!(fixture.ledger.take_changes(), [Change::Day]);
@@ -204,7 +238,8 @@ fn a_bust_restores_balances_and_a_new_day_clears_the_ledger() {
 
 #[test]
 fn without_account_tracking_only_totals_are_kept() {
-    let mut fixture = Fixture { ledger: Ledger::new(None, false), sequence: 0 };
+    let settings = Settings { port: None, tracks_accounts: false, ..in_memory() };
+    let mut fixture = Fixture { ledger: Ledger::new(settings), sequence: 0 };
     apply!(fixture, DayStarted {});
     apply!(fixture, AccountDefined { account: OWN });
     let order = fixture.buy(1);
@@ -238,9 +273,28 @@ fn open_orders_hold_their_value_and_the_fee_until_they_end() {
     assert_eq!(state(&fixture.ledger), (vec![], 0, 0));
     let reasons = [first, second, sale].map(|of| fixture.ledger.details(of).unwrap().cancel_reason);
     assert_eq!(reasons, [Some(CancelReason::Timeout), None, Some(CancelReason::SelfMatch)]);
-    let second = fixture.ledger.order(second).unwrap();
-    let fills: Vec<_> = fixture.ledger.fills_of(second).map(|fill| fill.quantity.0).collect();
+    let fills: Vec<_> = fills_of(&fixture.ledger, second).map(|fill| fill.quantity.0).collect();
     assert_eq!(fills, [4, 6]);
+}
+
+#[test]
+#[should_panic(expected = "releases more than its account holds")]
+fn a_change_of_an_order_that_bypasses_its_hold_is_caught() {
+    let mut fixture = Fixture::begin();
+    let (side, quantity) = (Side::Sell.byte(), Quantity(7));
+    let sale = apply!(fixture, Accepted { account: OWN, side: side, quantity: quantity });
+    fixture.ledger.orders.get_mut(&sale).unwrap().order.leaves += 1;
+    apply!(fixture, Canceled { order: sale });
+}
+
+#[test]
+#[should_panic(expected = "holds without an open order")]
+fn a_hold_that_outlasts_the_last_open_order_is_caught() {
+    let mut fixture = Fixture::begin();
+    let (side, quantity) = (Side::Sell.byte(), Quantity(7));
+    let sale = apply!(fixture, Accepted { account: OWN, side: side, quantity: quantity });
+    fixture.ledger.orders.get_mut(&sale).unwrap().order.leaves -= 1;
+    apply!(fixture, Canceled { order: sale });
 }
 
 #[test]
@@ -252,14 +306,14 @@ fn every_order_of_a_chain_leads_to_its_last_one() {
         chain.push(apply!(fixture, Replaced { original: original, quantity: quantity }));
         assert_eq!(fixture.ledger.details(chain[place + 1]).unwrap().predecessor, original);
     }
-    assert!(chain.iter().all(|of| fixture.ledger.last_of(*of).unwrap().reference == chain[3]));
+    assert!(chain.iter().all(|of| fixture.ledger.find_last(*of).unwrap().reference == chain[3]));
     assert_eq!(fixture.ledger.all_open_orders().count(), 1);
 }
 
 #[test]
 fn a_port_lists_only_its_own_open_orders() {
-    let (mut fixture, folder) = (Fixture::begin(), tempfile::tempdir().unwrap());
-    fixture.ledger = fixture.ledger.spilling(folder.path().to_owned(), Scope::Port);
+    let folder = tempfile::tempdir().unwrap();
+    let mut fixture = Fixture::with(Settings { scope: Scope::Port, ..spilling_to(folder.path()) });
     let [filled, original, rests] = [1, 2, 3].map(|number| fixture.buy(number));
     let header = EventHeader { port: PortId(2), ..Fixture::header::<Accepted>() };
     let foreign = apply!(
@@ -331,8 +385,8 @@ proptest::proptest! {
         (after, start, limit) in (0_u64..200, 0_u64..200, 1_usize..40),
     ) {
         let folder = tempfile::tempdir().unwrap();
-        let (mut whole, mut flat) = (Fixture::begin(), Fixture::begin());
-        flat.ledger = flat.ledger.spilling(folder.path().to_owned(), Scope::Account);
+        let mut whole = Fixture::begin();
+        let mut flat = Fixture::with(spilling_to(folder.path()));
         let save = |it: &Fixture| (postcard::to_stdvec(&it.ledger).unwrap(), it.sequence);
         let (mut checkpoint, mut since) = (save(&flat), Vec::new());
         for (kind, pick, spills) in steps {
@@ -356,8 +410,8 @@ proptest::proptest! {
                     flat.act(*kind, order.as_ref(), fill.as_ref());
                 }
             } else if spills > 6 {
- flat.ledger.spill(|_| true);
-} else if spills < 2 {
+                flat.ledger.spill(|_| true);
+            } else if spills < 2 {
                 flat.ledger.spill_now(|_| true).unwrap();
                 let Ledger { orders, by_client_id, chains, .. } = &flat.ledger;
                 let open = whole.ledger.open_orders(OWN).count();
@@ -366,14 +420,16 @@ proptest::proptest! {
             }
         }
         let (whole, flat) = (whole.ledger, flat.ledger);
-        let Account { orders, fills, .. } = &whole.accounts[&OWN];
+        let fills = &whole.accounts[&OWN].fills;
+        let orders = references(&whole);
         let orders = || orders.iter().map(|order| whole.order(*order).unwrap());
         for order @ &Order { reference, client_id, .. } in orders() {
-            assert_eq!(flat.find(reference).unwrap().1, *whole.details(reference).unwrap());
+            assert_eq!(flat.find(reference).unwrap().details, *whole.details(reference).unwrap());
             assert_eq!(flat.find_by_id(OWN.0, client_id).as_ref(), Some(order));
-            assert_eq!(flat.find_last(reference).as_ref(), whole.last_of(reference));
+            let chain = std::iter::successors(Some(order), |order| whole.order(order.successor));
+            assert_eq!(flat.find_last(reference).as_ref(), chain.last());
             let own = Selection { order: Some(reference), ..Selection::all(OWN) };
-            assert!(flat.select_fills(&own).iter().eq(whole.fills_of(order)));
+            assert!(flat.select_fills(&own).iter().eq(fills_of(&whole, reference)));
         }
         let times = Nanos(start)..Nanos(start + 90);
         let has = |sequence| sequence > after && times.contains(&Nanos(sequence));
@@ -381,22 +437,22 @@ proptest::proptest! {
             let times = times.clone();
             let page = Selection { instrument, after, times, limit, ..Selection::all(OWN) };
             let expected = orders().filter(|it| has(it.reference.0)).take(limit);
-            assert!(flat.select_orders(&page, false).iter().eq(expected));
+            assert!(flat.select_orders(&page).iter().eq(expected));
             let expected = fills.iter().filter(|it| has(it.sequence)).take(limit);
             assert!(flat.select_fills(&page).iter().eq(expected));
         }
         assert_eq!(flat.last_fills(OWN, limit), fills[fills.len().saturating_sub(limit)..]);
         drop(flat);
-        Ledger::default().spilling(folder.path().to_owned(), Scope::Account).remove_leftovers();
+        Ledger::new(spilling_to(folder.path())).remove_leftovers();
         assert_eq!(std::fs::read_dir(folder.path()).unwrap().count(), 0);
     }
 }
 
 #[test]
 fn orders_that_cannot_be_spilled_stay_in_memory_until_they_can() {
-    let (folder, mut fixture) = (tempfile::tempdir().unwrap(), Fixture::begin());
+    let folder = tempfile::tempdir().unwrap();
     let missing = folder.path().join("missing");
-    fixture.ledger = fixture.ledger.spilling(missing.clone(), Scope::Account);
+    let mut fixture = Fixture::with(spilling_to(&missing));
     let order = fixture.buy(1);
     fixture.fill(order, 10, 0);
     let ledger = &mut fixture.ledger;
@@ -405,5 +461,6 @@ fn orders_that_cannot_be_spilled_stay_in_memory_until_they_can() {
     std::fs::create_dir(missing).unwrap();
     ledger.spill_now(|_| true).unwrap();
     assert!(ledger.order(order).is_none());
-    assert_eq!((ledger.find(order).unwrap().0.executed, ledger.last_fills(OWN, 9).len()), (10, 1));
+    assert_eq!(ledger.find(order).unwrap().order.executed, 10);
+    assert_eq!(ledger.last_fills(OWN, 9).len(), 1);
 }

@@ -1,3 +1,0 @@
-//! CIDR ranges for allowlists.
-
-pub use rialto_text::cidr::Network;
