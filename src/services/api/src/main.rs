@@ -7,6 +7,15 @@
 //!
 //! Modules import in one direction: `commands` starts the `server`, which calls the handlers
 //! (`rest`, `stream`), which use the shared state (`app`), which consists of independent parts.
+//!
+//! An order passes through these modules:
+//!
+//! 1. `server` reads the HTTP request, and `admission` authenticates it.
+//! 2. `rest::orders::enter` validates the order, queues it in `order_entry`, and waits.
+//! 3. `order_entry::dispatcher` registers it in `market::pending`, and sends it over OUCH.
+//! 4. `market::follower` applies the engine's events to the ledger, and wakes the handler, which
+//!    makes its response from the ledger with `views`.
+//! 5. `hub::accounts` queues the same changes for WebSockets, and `stream::output` writes them.
 
 mod admission;
 mod app;

@@ -7,7 +7,7 @@ use proptest::prelude::{ProptestConfig, proptest};
 use rialto_engine::tests::days::{Exchange, day, write_year};
 use rialto_event_store::Reader;
 use rialto_protocol::types::event::{BalanceChanged, Event, EventHeader};
-use rialto_protocol::types::{AccountId, CurrencyId, InstrumentId, Line, Nanos, Record as _};
+use rialto_protocol::types::{AccountId, CurrencyId, InstrumentId, Line, Nanos};
 
 use crate::ledger::{Ledger, Scope, Settings};
 
