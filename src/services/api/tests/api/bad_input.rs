@@ -7,13 +7,13 @@ use rialto_site::http::{Caller, now};
 use rialto_site::{VenuePlan, eventually, installed, wait_for};
 use serde_json::{Value, json};
 
-use crate::site::Site;
+use crate::site::ApiVenue;
 use crate::trading::order;
 
 #[test]
 fn a_signature_is_of_this_request_at_this_time_and_counts_once() {
     // A venue's server would refuse all timestamps from before its start, whatever their window.
-    let site = Site::separate(&VenuePlan::bare_node());
+    let site = ApiVenue::separate(&VenuePlan::bare_node());
     let trader = &site.trader;
     let path = "/v1/order";
     let body = order("BUY", "1", "24.00").to_string();
@@ -59,7 +59,7 @@ fn a_signature_is_of_this_request_at_this_time_and_counts_once() {
 
 #[test]
 fn a_body_is_json_of_the_right_form() {
-    let site = Site::new();
+    let site = ApiVenue::new();
     let changed = |key: &str, value: Value| {
         let mut order = order("BUY", "1", "24.00");
         order[key] = value;
@@ -111,7 +111,7 @@ fn a_body_is_json_of_the_right_form() {
 
 #[test]
 fn parameters_and_addresses_that_are_wrong_are_named() {
-    let site = Site::new();
+    let site = ApiVenue::new();
     for (path, status, code) in [
         ("/v1/marketdata/orderBook/L2", 400, "INVALID_PARAMETER"),
         ("/v1/marketdata/orderBook/L2?symbol=NONE", 404, "UNKNOWN_SYMBOL"),
@@ -150,7 +150,7 @@ fn parameters_and_addresses_that_are_wrong_are_named() {
 #[test]
 fn whoever_asks_too_much_waits() {
     // Even a slow host exceeds this rate.
-    let site = Site::with("api.rate = 2");
+    let site = ApiVenue::with("api.rate = 2");
     let refused =
         (0..1_000).map(|_| site.anybody().get("/v1/time")).find(|a| a.status != 200).unwrap();
     assert_eq!(refused.problem(), (429, "TOO_MANY_REQUESTS"));
@@ -163,7 +163,7 @@ fn whoever_asks_too_much_waits() {
 
 #[test]
 fn a_thousand_connections_of_one_address_keep_nobody_else_out() {
-    let site = Site::new();
+    let site = ApiVenue::new();
     let mut crowd: Vec<_> = (0..1_000).map(|_| TcpStream::connect(site.address).unwrap()).collect();
     // The first hundred have a place. Of the others some may ask, to be told that they have none.
     let request = format!("GET /v1/time HTTP/1.1\r\nHost: {}\r\n\r\n", site.address);
@@ -191,7 +191,7 @@ mod long {
 
     #[test]
     fn a_body_that_does_not_come_is_not_waited_for() {
-        let site = Site::new();
+        let site = ApiVenue::new();
         let head = format!(
             "POST /v1/order HTTP/1.1\r\nHost: {}\r\nContent-Type: application/json\r\n\
              Content-Length: 100\r\nConnection: close\r\n\r\n{{\"symbol\":",

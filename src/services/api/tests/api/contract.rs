@@ -4,12 +4,12 @@ use std::process::Command;
 
 use rialto_site::{Scratch, prints, python};
 
-use crate::site::Site;
+use crate::site::ApiVenue;
 
 #[test]
 fn schemathesis_finds_no_answer_that_the_document_does_not_allow() {
     let seal = rialto_reports::OpenKey::generate().seal_key();
-    let site = Site::with(&format!("api.applications_key = '{seal}'"));
+    let site = ApiVenue::with(&format!("api.applications_key = '{seal}'"));
     let (key, secret) = site.trader.key.clone().unwrap();
     let script = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/schemathesis/run.sh");
     let mut command = Command::new("sh");
@@ -23,7 +23,7 @@ fn schemathesis_finds_no_answer_that_the_document_does_not_allow() {
 
 #[test]
 fn the_document_is_valid_and_a_client_that_is_generated_from_it_trades() {
-    let (site, scratch) = (Site::with("api.rate = 100"), Scratch::on_disk());
+    let (site, scratch) = (ApiVenue::with("api.rate = 100"), Scratch::on_disk());
     let (key, secret) = site.trader.key.clone().unwrap();
     let mut command = python();
     command.args(["-B", "-c", include_str!("generated.py")]).current_dir(&*scratch);

@@ -7,7 +7,7 @@ use std::process::Command;
 
 use rialto_site::{installed, prints, python};
 
-use crate::site::Site;
+use crate::site::ApiVenue;
 
 const PAGES: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../../docs/connecting");
 pub(crate) const CLIENTS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../../examples/ccxt");
@@ -25,7 +25,7 @@ pub(crate) fn example(language: &str, word: &str) -> String {
 
 #[test]
 fn the_examples_with_curl_python_and_ccxt_trade() {
-    let site = Site::new();
+    let site = ApiVenue::new();
     let (key, secret) = site.trader.key.clone().unwrap();
     let run = |mut command: Command, text: &str| {
         command.args(["-c", text]).env("KEY", &key).env("SECRET", &secret);
@@ -55,6 +55,6 @@ fn the_committed_document_is_that_of_the_program() {
     // Programs that are made of the document have a function for each id.
     let ids: Vec<_> = OPENAPI.lines().filter(|line| line.contains("\"operationId\"")).collect();
     assert_eq!(ids.iter().collect::<HashSet<_>>().len(), ids.len(), "{ids:?}");
-    let site = Site::new();
+    let site = ApiVenue::new();
     assert_eq!(site.anybody().get("/openapi.json").body, OPENAPI.trim_end().as_bytes());
 }

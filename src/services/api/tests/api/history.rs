@@ -7,14 +7,14 @@ use rialto_site::{Scratch, eventually, wait_for};
 use serde_json::{Value, json};
 
 use crate::market::paged;
-use crate::site::Site;
+use crate::site::ApiVenue;
 use crate::trading::{fields, order};
 
 #[test]
 fn yesterday_is_as_it_was() {
     let scratch = Scratch::on_disk();
     let location = Location::File(scratch.join("history.db"));
-    let site = Site::with(&format!("api.arguments = ['--history', '{location}']"));
+    let site = ApiVenue::with(&format!("api.arguments = ['--history', '{location}']"));
     let _beta = site.beta_offers();
     let mut whole = order("BUY", "60", "25.00");
     whole["timeInForce"] = json!("FOK");
@@ -79,10 +79,10 @@ fn yesterday_is_as_it_was() {
     assert_eq!(ids(&paged), all);
 }
 
-/// A site with a history database, and a function that brings the database up to date.
-pub(crate) fn with_history(scratch: &Scratch) -> (Site, impl Fn() + use<>) {
+/// A venue with a history database, and a function that brings the database up to date.
+pub(crate) fn with_history(scratch: &Scratch) -> (ApiVenue, impl Fn() + use<>) {
     let location = Location::File(scratch.join("history.db"));
-    let site = Site::with(&format!("api.arguments = ['--history', '{location}']"));
+    let site = ApiVenue::with(&format!("api.arguments = ['--history', '{location}']"));
     let (logs, open) = (site.venue.logs(1), RefCell::new(None));
     let report = move || {
         // The database stays open, as in a venue: the confined server cannot create SQLite's shared
@@ -149,7 +149,7 @@ fn a_statement_has_all_movements_of_a_busy_day() {
 
 #[test]
 fn who_has_no_database_says_that_earlier_days_are_missing() {
-    let site = Site::new();
+    let site = ApiVenue::new();
     for path in [
         "/v1/execution?startTime=0",
         "/v1/orders?endTime=1",

@@ -6,7 +6,7 @@ use rialto_site::websocket::{ask, hear, open, try_open};
 use rialto_site::{Caller, eventually, wait_for};
 use serde_json::json;
 
-use crate::site::Site;
+use crate::site::ApiVenue;
 
 /// The caller as a proxy passes it on, with this `X-Forwarded-For`.
 fn forwarded(caller: &Caller, addresses: &str) -> Caller {
@@ -16,7 +16,7 @@ fn forwarded(caller: &Caller, addresses: &str) -> Caller {
 #[test]
 fn websockets_count_as_connections_whatever_address_they_claim() {
     for limit in ["--connections-each", "--connections-max"] {
-        let site = Site::with(&format!("api.arguments = ['{limit}', '3']"));
+        let site = ApiVenue::with(&format!("api.arguments = ['{limit}', '3']"));
         let client = |number: u8| forwarded(&site.reader, &format!("192.0.2.{number}"));
         // The server may not have noticed yet that an earlier connection is closed.
         let admitted = |number| wait_for("there is room", || try_open(&client(number)).ok());
@@ -29,7 +29,7 @@ fn websockets_count_as_connections_whatever_address_they_claim() {
 
 #[test]
 fn a_fast_sender_is_read_at_its_rate_and_loses_nothing() {
-    let site = Site::with("api.rate = 20");
+    let site = ApiVenue::with("api.rate = 20");
     let mut socket = open(&site.anybody());
     let start = Instant::now();
     for _ in 0..61 {
@@ -46,7 +46,7 @@ fn a_fast_sender_is_read_at_its_rate_and_loses_nothing() {
 #[test]
 fn behind_a_trusted_proxy_limits_and_networks_are_those_of_the_client() {
     let site =
-        Site::with("api = { trusted_proxies = ['127.0.0.1'], connections_each = 2, rate = 5 }");
+        ApiVenue::with("api = { trusted_proxies = ['127.0.0.1'], connections_each = 2, rate = 5 }");
     let from = |addresses| forwarded(&site.anybody(), addresses);
     let _full = [(); 2].map(|()| open(&from("198.51.100.1")));
     assert_eq!(from("198.51.100.1").get("/v1/time").problem(), (429, "TOO_MANY_CONNECTIONS"));
@@ -66,7 +66,7 @@ fn behind_a_trusted_proxy_limits_and_networks_are_those_of_the_client() {
 #[test]
 fn streams_leave_connections_for_requests() {
     for limit in ["connections_each", "connections_max"] {
-        let site = Site::with(&format!("api.{limit} = 32"));
+        let site = ApiVenue::with(&format!("api.{limit} = 32"));
         let _all = [(); 32].map(|()| wait_for("there is room", || try_open(&site.reader).ok()));
         assert_eq!(try_open(&site.reader).err(), Some(429));
         eventually("a request is answered", || site.reader.get("/v1/account").status == 200);

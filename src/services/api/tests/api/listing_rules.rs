@@ -2,7 +2,7 @@
 
 use serde_json::{Value, json};
 
-use crate::site::Site;
+use crate::site::ApiVenue;
 
 const KOREA: &str = include_str!("../../../../../hwconfig/market-kr.toml");
 
@@ -13,7 +13,7 @@ fn order(side: &str, price: &str) -> Value {
 #[test]
 fn products_have_the_rules_that_orders_are_held_to_and_limits_follow_the_close() {
     let in_zone = |zone| KOREA.replace("Asia/Seoul", zone);
-    let site = Site::of_market(&in_zone("Etc/GMT+12"));
+    let site = ApiVenue::of_market(&in_zone("Etc/GMT+12"));
     // The first syllable of the name.
     let product = || site.anybody().get("/v1/products?query=%EA%B0%80").json["products"][0].clone();
     let prices = || ["lowLimit", "referencePrice", "highLimit"].map(|key| product()[key].clone());
@@ -33,7 +33,7 @@ fn products_have_the_rules_that_orders_are_held_to_and_limits_follow_the_close()
 
 #[test]
 fn a_product_shows_its_halts_and_actions_and_short_sales_have_their_limit() {
-    let site = Site::of_market(include_str!("../../../../../hwconfig/market-us.toml"));
+    let site = ApiVenue::of_market(include_str!("../../../../../hwconfig/market-us.toml"));
     let sale = |shares| {
         json!({
             "symbol": "ACME", "side": "SELL", "quantity": shares, "price": "25", "short": true

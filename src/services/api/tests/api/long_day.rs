@@ -1,11 +1,11 @@
 //! A restart late in the day.
 
-use crate::site::Site;
+use crate::site::ApiVenue;
 use crate::trading::order;
 
 #[test]
 fn a_server_that_continues_from_a_checkpoint_gives_the_same_answers() {
-    let mut site = Site::new();
+    let mut site = ApiVenue::new();
     let resting = site.enter(&order("BUY", "7", "24.00"));
     for cents in 0..160 {
         site.trades_at(&format!("25.{:02}", cents % 50));
@@ -18,7 +18,7 @@ fn a_server_that_continues_from_a_checkpoint_gives_the_same_answers() {
         "/v1/marketdata/trades?symbol=ACME&after=0&limit=1000",
         "/v1/marketdata/candles?symbol=ACME&resolution=1s",
     ];
-    let answers = |site: &Site| {
+    let answers = |site: &ApiVenue| {
         paths.map(|path| {
             let answer = site.trader.get(path);
             assert_eq!(answer.status, 200, "{path}: {answer:?}");

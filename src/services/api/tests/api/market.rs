@@ -2,11 +2,11 @@
 
 use serde_json::{Value, json};
 
-use crate::site::Site;
+use crate::site::ApiVenue;
 use crate::trading::{fields, order};
 
 /// The ids of all trades of ACME that a query selects, read in pages.
-pub(crate) fn paged(site: &Site, query: &str, limit: usize) -> Vec<Value> {
+pub(crate) fn paged(site: &ApiVenue, query: &str, limit: usize) -> Vec<Value> {
     let (mut trades, mut after) = (Vec::new(), "0".to_owned());
     loop {
         let path = format!("/v1/marketdata/trades?symbol=ACME&limit={limit}&after={after}{query}");
@@ -22,7 +22,7 @@ pub(crate) fn paged(site: &Site, query: &str, limit: usize) -> Vec<Value> {
 
 #[test]
 fn every_trade_of_a_sweep_can_be_read_and_those_that_are_gone_are_told() {
-    let mut site = Site::new();
+    let mut site = ApiVenue::new();
     let mut iceberg = order("SELL", "100", "25.00");
     iceberg["displayQuantity"] = json!("1");
     for _ in 0..25 {
@@ -38,7 +38,7 @@ fn every_trade_of_a_sweep_can_be_read_and_those_that_are_gone_are_told() {
         [within(time, time + 1), within(0, time), within(time + 1, time + 9)],
         [2_500, 0, 0]
     );
-    let get = |site: &Site, query: &str| {
+    let get = |site: &ApiVenue, query: &str| {
         site.anybody().get(&format!("/v1/marketdata/trades?symbol=ACME&{query}"))
     };
     assert_eq!(ids(get(&site, "limit=2").json.as_array().unwrap(), "id"), all[2_498..]);
@@ -59,8 +59,8 @@ fn every_trade_of_a_sweep_can_be_read_and_those_that_are_gone_are_told() {
 
 #[test]
 fn changes_are_measured_from_the_last_close_also_after_a_restart_and_a_split() {
-    let mut site = Site::new();
-    let must_be = |site: &mut Site, previous: &str| {
+    let mut site = ApiVenue::new();
+    let must_be = |site: &mut ApiVenue, previous: &str| {
         for _ in 0..2 {
             let all = site.anybody().get("/v1/marketdata/tickers").json["tickers"].take();
             let told = [0, 1].map(|place| fields(&all[place], "symbol previous"));
@@ -80,7 +80,7 @@ fn changes_are_measured_from_the_last_close_also_after_a_restart_and_a_split() {
     let split = ["split", "ACME", "2:1", "--late", "--date", date.as_str().unwrap()];
     site.next_day(|venue| venue.operate(&split));
     must_be(&mut site, "14.00");
-    let day = |site: &Site| {
+    let day = |site: &ApiVenue| {
         let all = site.anybody().get("/v1/marketdata/tickers").json["tickers"].take();
         fields(&all[0], "last high")
     };

@@ -11,11 +11,11 @@ use rialto_site::{Scratch, VenuePlan, prints, wait_for};
 use serde_json::{Value, json};
 
 use crate::documents::example;
-use crate::site::{Site, plan};
+use crate::site::{ApiVenue, plan};
 use crate::trading::order;
 
 /// A new person on the staff, who calls the desk.
-fn hire(site: &Site, person: &[&str]) -> Caller {
+fn hire(site: &ApiVenue, person: &[&str]) -> Caller {
     let secret = prints(site.venue.command(1, &["desk", "person"]).args(person));
     let headers = vec![("Authorization", secret.trim().replace("secret", "Bearer"))];
     Caller { address: site.venue.address(1, Endpoint::Desk), key: None, headers }
@@ -29,7 +29,7 @@ fn application(name: &str) -> Value {
     })
 }
 
-fn ask_state(site: &Site, id: &str, secret: &str) -> Answer {
+fn ask_state(site: &ApiVenue, id: &str, secret: &str) -> Answer {
     let headers = vec![("X-APPLICATION-SECRET", secret.to_owned())];
     Caller { headers, ..site.anybody() }.get(&format!("/v1/application/{id}"))
 }
@@ -42,7 +42,7 @@ fn await_status(caller: &Caller, path: &str, status: u16) -> Answer {
 #[test]
 fn a_person_applies_is_admitted_trades_and_is_suspended() {
     let scratch = Scratch::on_disk();
-    let site = Site::start(&plan(1).only(&[Program::Api, Program::Desk]));
+    let site = ApiVenue::start(&plan(1).only(&[Program::Api, Program::Desk]));
     let ann = hire(&site, &["Ann", "--scope=compliance", "--scope=treasury"]);
     let bob = hire(&site, &["Bob", "--scope=treasury"]);
 
@@ -128,7 +128,7 @@ fn a_person_applies_is_admitted_trades_and_is_suspended() {
 }
 
 /// The statement of account 1017 for today.
-fn statement(site: &Site, scratch: &Scratch) -> Vec<Value> {
+fn statement(site: &ApiVenue, scratch: &Scratch) -> Vec<Value> {
     let database = Location::File(scratch.join("report.db"));
     let mut reporter = Reporter::open(&site.venue.logs(1), None, &database).unwrap();
     while !reporter.step().unwrap().is_current() {}
@@ -145,7 +145,8 @@ fn statement(site: &Site, scratch: &Scratch) -> Vec<Value> {
 #[test]
 fn an_application_is_checked_and_an_address_makes_ten_at_once() {
     let scratch = Scratch::on_disk();
-    let site = Site::with(&format!("api.applications_key = '{}'", OpenKey::generate().seal_key()));
+    let site =
+        ApiVenue::with(&format!("api.applications_key = '{}'", OpenKey::generate().seal_key()));
     let somebody = site.anybody();
     let post = |application: &Value| somebody.post("/v1/application", application);
     for (field, value, code) in [
@@ -204,7 +205,7 @@ fn an_application_is_checked_and_an_address_makes_ten_at_once() {
         let stored = fs::read(site.venue.directory(1).join("applications").join(file)).unwrap();
         assert!(!stored.windows(9).any(|bytes| bytes == b"St James'"));
     }
-    let without = Site::separate(&VenuePlan::bare_node());
+    let without = ApiVenue::separate(&VenuePlan::bare_node());
     let closed = without.anybody().post("/v1/application", &application("Ada"));
     assert_eq!(closed.problem(), (404, "NO_APPLICATIONS_HERE"));
 }

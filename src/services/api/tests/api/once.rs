@@ -6,7 +6,7 @@ use rialto_config::venue::Endpoint;
 use rialto_site::{eventually, wait_for, websocket};
 use serde_json::{Value, json};
 
-use crate::site::{Site, plan};
+use crate::site::{ApiVenue, plan};
 use crate::trading::order;
 use crate::venue::await_trading;
 
@@ -18,7 +18,7 @@ fn named(id: &str, price: &str) -> Value {
 
 #[test]
 fn an_order_that_is_sent_again_is_the_first_one_also_when_the_server_was_killed() {
-    let mut site = Site::new();
+    let mut site = ApiVenue::new();
     let first = site.trader.post("/v1/order", &named("first", "24.00"));
     assert_eq!((first.status, &first.json["clientOrderId"]), (201, &json!("first")), "{first:?}");
     let again = site.trader.post("/v1/order", &named("first", "24.00"));
@@ -41,7 +41,7 @@ fn an_order_that_is_sent_again_is_the_first_one_also_when_the_server_was_killed(
 
 #[test]
 fn of_many_that_come_at_once_one_is_entered() {
-    let site = Site::new();
+    let site = ApiVenue::new();
     let answers: Vec<_> = thread::scope(|scope| {
         let send = |place: usize| {
             let caller = site.trader.clone();
@@ -58,7 +58,7 @@ fn of_many_that_come_at_once_one_is_entered() {
 
 #[test]
 fn orders_that_are_sent_again_after_a_failover_are_entered_once() {
-    let mut site = Site::start(&plan(3).settings("cluster.election_ms = 2000"));
+    let mut site = ApiVenue::start(&plan(3).settings("cluster.election_ms = 2000"));
     let (leader, follower) = (leader(&site), site.venue.followers()[0]);
     await_trading(&site.venue, follower);
     site.trader.address = site.venue.address(follower, Endpoint::Api);
@@ -98,7 +98,7 @@ fn orders_that_are_sent_again_after_a_failover_are_entered_once() {
 
 #[test]
 fn beside_a_lost_leader_cancels_reach_the_new_one() {
-    let mut site = Site::separate(&plan(3).only(&[]).settings("cluster.election_ms = 2000"));
+    let mut site = ApiVenue::separate(&plan(3).only(&[]).settings("cluster.election_ms = 2000"));
     let first = site.enter(&order("BUY", "1", "24.00"));
     // More than a cancel-all has under way at once.
     for place in 0..260 {
@@ -117,7 +117,7 @@ fn beside_a_lost_leader_cancels_reach_the_new_one() {
 }
 
 /// The number of the node that leads.
-fn leader(site: &Site) -> u32 {
+fn leader(site: &ApiVenue) -> u32 {
     let mut socket = websocket::open(&site.anybody());
     websocket::ask(&mut socket, &json!({ "op": "subscribe", "channel": "stats" }));
     let leader = iter::repeat_with(|| websocket::hear(&mut socket)).find_map(|stats| {

@@ -10,12 +10,12 @@ use rialto_site::http::Answer;
 use rialto_site::{SMALL_MARKET, VenuePlan, eventually, signal, wait_for};
 use serde_json::{Value, json};
 
-use crate::site::Site;
+use crate::site::ApiVenue;
 use crate::trading::{fields, order};
 
 #[test]
 fn of_replaces_and_cancels_that_come_at_once_one_wins_and_the_others_hear_so() {
-    let site = Site::new();
+    let site = ApiVenue::new();
     for round in 0..30 {
         let path = site.enter(&order("BUY", "10", "24.00"));
         let send = |place: usize| {
@@ -43,7 +43,7 @@ fn of_replaces_and_cancels_that_come_at_once_one_wins_and_the_others_hear_so() {
 
 #[test]
 fn an_order_with_the_odd_lot_of_a_split_gets_a_new_price() {
-    let site = Site::of_market(&SMALL_MARKET.replacen("lot_size = 1\n", "lot_size = 100\n", 1));
+    let site = ApiVenue::of_market(&SMALL_MARKET.replacen("lot_size = 1\n", "lot_size = 100\n", 1));
     let date = site.anybody().get("/v1/status").json["date"].take();
     let split = ["split", "ACME", "1:3", "--late", "--date", date.as_str().unwrap()];
     site.next_day(|venue| venue.operate(&split));
@@ -62,7 +62,7 @@ fn an_order_with_the_odd_lot_of_a_split_gets_a_new_price() {
 
 #[test]
 fn a_replace_that_is_sent_again_is_the_first_one() {
-    let mut site = Site::new();
+    let mut site = ApiVenue::new();
     let path = site.enter(&order("BUY", "10", "24.00"));
     let mut terms = json!({ "price": "24.05", "quantity": "10", "clientOrderId": "second" });
     let first = site.trader.put(&path, &terms).json;
@@ -80,7 +80,7 @@ fn a_replace_that_is_sent_again_is_the_first_one() {
 
 #[test]
 fn a_cancel_that_the_engine_ignores_is_answered() {
-    let site = Site::new();
+    let site = ApiVenue::new();
     let mut on_close = order("BUY", "10", "24.00");
     on_close["auction"] = json!("CLOSING");
     let path = site.enter(&on_close);
@@ -96,7 +96,7 @@ fn a_cancel_that_the_engine_ignores_is_answered() {
 
 #[test]
 fn a_replace_that_the_engine_refuses_has_its_reason_and_leaves_the_order() {
-    let site = Site::new();
+    let site = ApiVenue::new();
     let path = site.enter(&order("BUY", "10", "24.00"));
     let before = site.reader.get(&path).json;
     let too_dear = site.trader.put(&path, &json!({ "price": "24.00", "quantity": "90000" }));
@@ -107,7 +107,7 @@ fn a_replace_that_the_engine_refuses_has_its_reason_and_leaves_the_order() {
 #[test]
 fn beside_a_node_that_stands_still_only_cancels_are_sent() {
     rialto_site::keep_users_deadlines();
-    let mut site = Site::new();
+    let mut site = ApiVenue::new();
     let path = site.enter(&order("BUY", "10", "24.00"));
     site.venue.node(1).suspend();
     let status = || site.anybody().get("/v1/status").json;
@@ -138,7 +138,7 @@ fn beside_a_node_that_stands_still_only_cancels_are_sent() {
 
 #[test]
 fn a_server_whose_logs_are_replaced_starts_again_with_them() {
-    let mut site = Site::separate(&VenuePlan::bare_node());
+    let mut site = ApiVenue::separate(&VenuePlan::bare_node());
     site.trades_at("25.50");
     site.next_day(|_| ());
     site.enter(&order("BUY", "10", "24.00"));
@@ -192,7 +192,7 @@ fn proxy(node: SocketAddr, gate: &'static Mutex<()>) -> SocketAddr {
 #[test]
 fn an_order_that_is_held_up_on_its_way_is_denied_by_no_answer() {
     static GATE: Mutex<()> = Mutex::new(());
-    let mut site = Site::separate(&VenuePlan::bare_node());
+    let mut site = ApiVenue::separate(&VenuePlan::bare_node());
     site.serve(1, proxy(site.venue.public(Endpoint::OrderEntry), &GATE));
     let held = GATE.lock();
     let mut doubted = order("BUY", "1", "24.00");

@@ -10,7 +10,7 @@ use rialto_config::venue::{Endpoint, Program};
 use rialto_site::{SOON, Venue, VenuePlan, eventually, installed, prints, succeeds};
 use zerocopy::FromBytes as _;
 
-use crate::site::Site;
+use crate::site::ApiVenue;
 use crate::venue::await_trading;
 
 /// Runs a script of `tests/page/package.json`.
@@ -28,7 +28,7 @@ fn the_page_passes_its_own_checks() {
 
 #[test]
 fn an_order_of_the_page_trades_and_is_in_the_feed() {
-    let site = Site::new();
+    let site = ApiVenue::new();
     let mut feed = FeedSocket::join(site.venue.feed(), Ipv4Addr::LOCALHOST).unwrap();
     let _beta = site.beta_offers();
     let book = || site.anybody().get("/v1/marketdata/orderBook/L2?symbol=ACME").json;

@@ -10,7 +10,7 @@ use rialto_site::websocket::{ask, ending, hear, open, subscribed};
 use rialto_site::{VenuePlan, eventually, installed, run, signal, succeeds};
 use serde_json::json;
 
-use crate::site::Site;
+use crate::site::ApiVenue;
 use crate::trading::order;
 
 /// A browser that the caller's key has signed in.
@@ -24,7 +24,7 @@ pub(crate) fn browser(caller: &Caller) -> Caller {
 }
 
 /// Replaces a text in the keys file.
-fn edit_keys(site: &Site, from: &str, to: &str) {
+fn edit_keys(site: &ApiVenue, from: &str, to: &str) {
     let (path, new) = (site.venue.path("keys.toml"), site.venue.path("keys.new"));
     fs::copy(&path, &new).unwrap();
     fs::write(&new, fs::read_to_string(&path).unwrap().replace(from, to)).unwrap();
@@ -33,7 +33,7 @@ fn edit_keys(site: &Site, from: &str, to: &str) {
 
 #[test]
 fn a_browser_and_its_stream_follow_the_scopes_networks_and_secret_of_their_key() {
-    let site = Site::separate(&VenuePlan::bare_node());
+    let site = ApiVenue::separate(&VenuePlan::bare_node());
     let browser = browser(&site.trader);
     let mut socket = subscribed(&browser, "fills");
     let buy = || browser.post("/v1/order", &order("BUY", "1", "24.00"));
@@ -63,7 +63,7 @@ fn a_browser_and_its_stream_follow_the_scopes_networks_and_secret_of_their_key()
 
 #[test]
 fn a_browser_that_signs_out_without_rights_does_not_get_them_back() {
-    let site = Site::separate(&VenuePlan::bare_node());
+    let site = ApiVenue::separate(&VenuePlan::bare_node());
     let (leaving, staying) = (browser(&site.trader), browser(&site.trader));
     edit_keys(&site, "127.0.0.0/8", "192.0.2.0/24");
     eventually("it has no rights", || leaving.get("/v1/account").status == 403);
@@ -79,7 +79,7 @@ fn a_browser_that_signs_out_without_rights_does_not_get_them_back() {
 
 #[test]
 fn a_broken_file_keeps_its_keys_and_a_deleted_one_ends_them() {
-    let site = Site::separate(&VenuePlan::bare_node());
+    let site = ApiVenue::separate(&VenuePlan::bare_node());
     let (_, secret) = site.reader.key.clone().unwrap();
     let mut socket = subscribed(&site.reader, "orders");
     edit_keys(&site, &format!("{secret}\""), &secret);
@@ -104,11 +104,11 @@ fn a_broken_file_keeps_its_keys_and_a_deleted_one_ends_them() {
 
 #[test]
 fn after_a_restart_an_earlier_signature_enters_no_order_but_cancels_one() {
-    signs_before_a_restart(Site::new());
-    signs_before_a_restart(Site::separate(&VenuePlan::bare_node()));
+    signs_before_a_restart(ApiVenue::new());
+    signs_before_a_restart(ApiVenue::separate(&VenuePlan::bare_node()));
 }
 
-fn signs_before_a_restart(mut site: Site) {
+fn signs_before_a_restart(mut site: ApiVenue) {
     let body = order("BUY", "1", "24.00").to_string();
     let with_long_window = |time, method, path: &str, body: &str| {
         let mut headers = site.trader.signed(time, method, path, body);
@@ -129,7 +129,7 @@ fn signs_before_a_restart(mut site: Site) {
 
 #[test]
 fn sighup_reloads_the_certificate_and_ends_no_server() {
-    let site = Site::new();
+    let site = ApiVenue::new();
     signal(site.venue.companion(1, Program::Api), "HUP");
     eventually("it says so", || site.log().contains("no TLS certificate to reload"));
     assert_eq!(site.anybody().get("/v1/time").status, 200);
@@ -165,7 +165,7 @@ fn sighup_reloads_the_certificate_and_ends_no_server() {
 
 #[test]
 fn a_link_survives_a_head_request_but_not_its_key() {
-    let site = Site::new();
+    let site = ApiVenue::new();
     let [probed, revoked] = [&site.reader, &site.trader].map(|caller| {
         caller.send("POST", "/v1/session", "").json["path"].as_str().unwrap().to_owned()
     });

@@ -3,7 +3,7 @@
 use rialto_site::{Caller, SMALL_MARKET};
 use serde_json::json;
 
-use crate::site::{Site, plan};
+use crate::site::{ApiVenue, plan};
 use crate::trading::order;
 
 /// Account 1002 belongs to ALFA too, which may have 12 open orders.
@@ -25,7 +25,7 @@ fn fill_up(caller: &Caller, terms: impl Fn(usize) -> serde_json::Value) -> (usiz
 
 #[test]
 fn an_account_has_a_quarter_of_its_firms_open_orders_once_another_can_trade() {
-    let site = Site::of_market(&market(""));
+    let site = ApiVenue::of_market(&market(""));
     let bid = |_| order("BUY", "1", "24.00");
     // An account of another firm cannot trade through this server.
     site.customer("2001");
@@ -54,7 +54,7 @@ fn an_account_has_a_quarter_of_its_firms_open_orders_once_another_can_trade() {
 #[test]
 fn a_limit_of_the_market_file_takes_the_place_of_the_share() {
     let limit = "[[limit]]\naccount = 1001\nopen_orders_max = 7\n";
-    let site = Site::of_market(&market(limit));
+    let site = ApiVenue::of_market(&market(limit));
     let other = site.customer("1002");
     let bid = |_| order("BUY", "1", "24.00");
     assert_eq!((fill_up(&site.trader, bid).0, fill_up(&other, bid).0), (7, 3));
@@ -65,7 +65,7 @@ fn a_limit_of_the_market_file_takes_the_place_of_the_share() {
 #[test]
 fn the_rate_of_an_account_is_shared_by_its_addresses_and_not_by_its_neighbours() {
     let flags = "api.arguments = ['--rate', '5', '--trusted-proxy', '127.0.0.1']";
-    let site = Site::start(&plan(1).market(market("")).settings(flags));
+    let site = ApiVenue::start(&plan(1).market(market("")).settings(flags));
     let other = site.customer("1002");
     let from = |caller: &Caller, host: u8| {
         let headers = vec![("X-Forwarded-For", format!("127.0.1.{host}"))];

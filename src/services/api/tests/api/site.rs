@@ -10,7 +10,7 @@ use serde_json::{Value, json};
 
 use crate::trading::order;
 
-pub(crate) struct Site {
+pub(crate) struct ApiVenue {
     /// The server, if it is no companion.
     pub(crate) separate: Option<Running>,
     /// Where the API serves.
@@ -26,7 +26,7 @@ pub(crate) fn plan(hosts: u32) -> VenuePlan {
     VenuePlan::new(hosts).only(&[Program::Api]).settings("api.rate = 0")
 }
 
-impl Site {
+impl ApiVenue {
     pub(crate) fn new() -> Self {
         Self::start(&plan(1))
     }

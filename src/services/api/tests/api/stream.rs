@@ -5,12 +5,12 @@ use rialto_site::process::memory;
 use rialto_site::websocket::{Socket, ask, ending, hear, open};
 use serde_json::{Value, json};
 
-use crate::site::Site;
+use crate::site::ApiVenue;
 use crate::trading::order;
 
 #[test]
 fn a_book_is_a_picture_and_then_its_changes_and_equals_rest_at_the_same_number() {
-    let site = Site::new();
+    let site = ApiVenue::new();
     site.trader.post("/v1/order", &order("BUY", "100", "24.00"));
     let mut socket = open(&site.anybody());
     ask(
@@ -41,7 +41,7 @@ fn a_book_is_a_picture_and_then_its_changes_and_equals_rest_at_the_same_number()
 fn a_thousand_clients_hear_the_same_and_take_little_memory() {
     const CLIENTS: u64 = 1_000;
     rialto::sys::process::raise_file_limit().unwrap();
-    let site = Site::with("api.connections_each = 1100");
+    let site = ApiVenue::with("api.connections_each = 1100");
     let server = site.venue.companion(1, Program::Api);
     let before = memory(server).unwrap();
     let mut sockets: Vec<_> = (0..CLIENTS).map(|_| open(&site.anybody())).collect();
@@ -59,7 +59,7 @@ fn a_thousand_clients_hear_the_same_and_take_little_memory() {
 
 #[test]
 fn an_account_hears_of_its_orders_and_nobody_else_does() {
-    let site = Site::new();
+    let site = ApiVenue::new();
     let mut stranger = open(&site.anybody());
     ask(&mut stranger, &json!({ "op": "subscribe", "channel": "orders" }));
     let complaint = hear(&mut stranger);
@@ -84,7 +84,7 @@ fn an_account_hears_of_its_orders_and_nobody_else_does() {
 
 #[test]
 fn instruments_and_figures_come_by_themselves_and_wrong_requests_are_answered() {
-    let site = Site::new();
+    let site = ApiVenue::new();
     let mut socket = open(&site.anybody());
     ask(&mut socket, &json!({ "op": "subscribe", "channel": "instruments" }));
     let rows = hear(&mut socket)["rows"].clone();
@@ -134,7 +134,7 @@ fn instruments_and_figures_come_by_themselves_and_wrong_requests_are_answered() 
 
 #[test]
 fn one_connection_follows_several_symbols() {
-    let site = Site::new();
+    let site = ApiVenue::new();
     let mut socket = open(&site.anybody());
     // Bids for each symbol, and returns those whose books are heard of. The book of the last one is
     // always subscribed, and the server publishes books in the order of their symbols.
@@ -174,7 +174,7 @@ fn one_connection_follows_several_symbols() {
 
 #[test]
 fn all_tickers_come_at_once_and_then_those_that_changed() {
-    let site = Site::new();
+    let site = ApiVenue::new();
     let ticker =
         |symbol| site.anybody().get(&format!("/v1/marketdata/ticker?symbol={symbol}")).json;
     let mut socket = open(&site.anybody());

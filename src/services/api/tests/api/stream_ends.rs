@@ -8,11 +8,11 @@ use rialto_site::{eventually, signal, wait_for};
 use serde_json::json;
 use tungstenite::protocol::CloseFrame;
 
-use crate::site::Site;
+use crate::site::ApiVenue;
 
 #[test]
 fn a_close_frame_is_answered_and_bad_frames_and_the_shutdown_get_one() {
-    let site = Site::new();
+    let site = ApiVenue::new();
     let mut socket = subscribed(&site.anybody(), "book");
     socket.close(Some(CloseFrame { code: 1000.into(), reason: "bye".into() })).unwrap();
     assert_eq!(ending(&mut socket), "1000 bye");
@@ -34,7 +34,7 @@ fn a_close_frame_is_answered_and_bad_frames_and_the_shutdown_get_one() {
 #[test]
 fn while_the_log_is_stalled_streams_are_closed_and_refused() {
     rialto_site::keep_users_deadlines();
-    let mut site = Site::new();
+    let mut site = ApiVenue::new();
     let mut socket = subscribed(&site.anybody(), "book");
     site.venue.node(1).suspend();
     assert_eq!(ending(&mut socket), "1013 STALLED");

@@ -7,7 +7,7 @@ use rialto_site::signal;
 use rialto_site::websocket::{Socket, hear, subscribed};
 use serde_json::{Value, json};
 
-use crate::site::Site;
+use crate::site::ApiVenue;
 use crate::trading::order;
 
 /// The rows under `key` of the next changes, until there are `count`.
@@ -27,7 +27,7 @@ fn rows(socket: &mut Socket, key: &str, count: usize) -> Vec<Value> {
 #[test]
 fn a_sweep_arrives_whole_and_its_first_trades_are_busted_and_corrected_by_name() {
     const COUNT: usize = 1_200;
-    let site = Site::new();
+    let site = ApiVenue::new();
     for number in 0..COUNT {
         let mut offer = order("SELL", "1", "25.00");
         offer["clientOrderId"] = json!(number.to_string());
@@ -68,7 +68,7 @@ fn a_sweep_arrives_whole_and_its_first_trades_are_busted_and_corrected_by_name()
 
 #[test]
 fn the_stream_has_the_balances_and_orders_of_rest() {
-    let site = Site::new();
+    let site = ApiVenue::new();
     let [mut account, mut orders] =
         ["account", "orders"].map(|channel| subscribed(&site.reader, channel));
     let placed = site.trader.post("/v1/order", &order("BUY", "100", "24.00"));
@@ -87,7 +87,7 @@ fn the_stream_has_the_balances_and_orders_of_rest() {
 
 #[test]
 fn streams_go_on_in_the_next_day_and_name_the_balance_of_each_currency() {
-    let site = Site::new();
+    let site = ApiVenue::new();
     let mut trades = subscribed(&site.anybody(), "trades");
     site.venue.operate(&["day-end"]);
     let market = site.venue.path("market.toml");
@@ -112,7 +112,7 @@ fn streams_go_on_in_the_next_day_and_name_the_balance_of_each_currency() {
 
 #[test]
 fn a_server_that_reads_a_whole_night_at_once_reports_the_expired_orders() {
-    let site = Site::new();
+    let site = ApiVenue::new();
     let mut orders = subscribed(&site.reader, "orders");
     site.trader.post("/v1/order", &order("BUY", "100", "24.00"));
     assert_eq!(rows(&mut orders, "orders", 1)[0]["status"], "NEW");

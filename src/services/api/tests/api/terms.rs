@@ -3,7 +3,7 @@
 use rialto_site::{Outcome as _, SMALL_MARKET, eventually};
 use serde_json::{Value, json};
 
-use crate::site::Site;
+use crate::site::ApiVenue;
 use crate::trading::{fields, order};
 
 fn with(mut order: Value, name: &str, value: impl Into<Value>) -> Value {
@@ -13,7 +13,7 @@ fn with(mut order: Value, name: &str, value: impl Into<Value>) -> Value {
 
 #[test]
 fn a_replace_keeps_post_only_hidden_and_iceberg() {
-    let site = Site::new();
+    let site = ApiVenue::new();
     let _beta = site.beta_offers();
     let reprice = |order: Value, price: &str| {
         site.trader.put(&site.enter(&order), &json!({ "price": price, "quantity": "50" })).json
@@ -35,7 +35,7 @@ fn a_replace_keeps_post_only_hidden_and_iceberg() {
 
 #[test]
 fn a_plain_market_order_takes_what_there_is() {
-    let site = Site::new();
+    let site = ApiVenue::new();
     let _beta = site.beta_offers();
     let buy = json!({ "symbol": "ACME", "side": "BUY", "quantity": "100", "type": "MARKET" });
     let names = "timeInForce executedQuantity averagePrice status cancelReason";
@@ -46,7 +46,7 @@ fn a_plain_market_order_takes_what_there_is() {
 
 #[test]
 fn busts_and_corrections_change_the_totals_and_a_replace_loses_no_shares() {
-    let site = Site::new();
+    let site = ApiVenue::new();
     let first = site.enter(&order("BUY", "100", "25.00"));
     let mut beta = site.venue.broker("BETA01");
     beta.sells(40, "ACME", "25.00");
@@ -74,7 +74,7 @@ fn busts_and_corrections_change_the_totals_and_a_replace_loses_no_shares() {
 #[test]
 fn what_is_free_is_exactly_what_the_engine_lets_go() {
     let market = SMALL_MARKET.replace("maker_bp = \"-0.20\"", "maker_bp = \"0.37\"");
-    let site = Site::of_market(&market);
+    let site = ApiVenue::of_market(&market);
     site.trades_at("25.33");
     site.next_day(|_| ());
     site.enter(&order("BUY", "777", "24.99"));
@@ -105,7 +105,7 @@ fn what_is_free_is_exactly_what_the_engine_lets_go() {
 
 #[test]
 fn a_replace_keeps_the_price_or_quantity_that_it_omits() {
-    let site = Site::new();
+    let site = ApiVenue::new();
     let path = site.enter(&with(order("BUY", "10", "24.00"), "clientOrderId", "a"));
     site.enter(&order("SELL", "3", "24.00"));
     assert_eq!(site.trader.put(&path, &json!({})).problem(), (400, "INVALID_BODY"));
@@ -121,7 +121,7 @@ fn a_replace_keeps_the_price_or_quantity_that_it_omits() {
 #[test]
 fn a_stop_order_shows_and_holds_the_limit_of_the_tightest_collar() {
     let collar = "[[limit]]\nfirm = 'ALFA'\nsymbol = 'ACME'\ncollar_bp = 500\n";
-    let site = Site::of_market(&[SMALL_MARKET, collar].concat());
+    let site = ApiVenue::of_market(&[SMALL_MARKET, collar].concat());
     for (symbol, bps) in [("ACME", 500), ("GLOBX", 1_000)] {
         let path = format!("/v1/account/protection?symbol={symbol}");
         assert_eq!(site.reader.get(&path).json, json!({ "basisPoints": bps }));
@@ -140,7 +140,8 @@ fn a_stop_order_shows_and_holds_the_limit_of_the_tightest_collar() {
 
 #[test]
 fn an_on_close_buy_holds_at_twice_the_close_although_an_odd_lot_came_later() {
-    let site = Site::of_market(&SMALL_MARKET.replacen("lot_size = 1\n", "round_lot = 5000\n", 1));
+    let site =
+        ApiVenue::of_market(&SMALL_MARKET.replacen("lot_size = 1\n", "round_lot = 5000\n", 1));
     site.trades_at("26.00");
     site.next_day(|_| ());
     site.enter(&json!({

@@ -3,7 +3,7 @@
 use rialto_site::{Backend, Caller, PLACEMENTS, VenuePlan};
 use serde_json::{Value, json};
 
-use crate::site::{Site, plan};
+use crate::site::{ApiVenue, plan};
 
 pub(crate) fn order(side: &str, quantity: &str, price: &str) -> Value {
     json!({ "symbol": "ACME", "side": side, "quantity": quantity, "price": price })
@@ -17,7 +17,7 @@ pub(crate) fn fields(object: &Value, names: &str) -> Value {
 
 #[test]
 fn an_order_is_entered_seen_replaced_and_canceled() {
-    let site = Site::start(&plan(1).backend(Backend::Dpdk));
+    let site = ApiVenue::start(&plan(1).backend(Backend::Dpdk));
     let placed = site.trader.post("/v1/order", &order("BUY", "100", "24.00"));
     assert_eq!(placed.status, 201, "{placed:?}");
     assert_eq!((&placed.json["status"], &placed.json["fills"]), (&json!("NEW"), &json!([])));
@@ -50,7 +50,7 @@ fn an_order_is_entered_seen_replaced_and_canceled() {
 
 #[test]
 fn a_trade_is_seen_by_its_buyer_and_by_everybody() {
-    let site = Site::start(&plan(1).placement(PLACEMENTS[2]));
+    let site = ApiVenue::start(&plan(1).placement(PLACEMENTS[2]));
     let _beta = site.beta_offers();
     let before = site.reader.get("/v1/account").json;
     let mut buy = order("BUY", "100", "25.10");
@@ -90,7 +90,7 @@ fn a_trade_is_seen_by_its_buyer_and_by_everybody() {
 
 #[test]
 fn what_the_exchange_refuses_has_its_reason() {
-    let site = Site::new();
+    let site = ApiVenue::new();
     for (order, code) in [
         (order("BUY", "100", "25.001"), "INVALID_PRICE"),
         (order("BUY", "100000", "25.00"), "INSUFFICIENT_FUNDS"),
@@ -110,20 +110,20 @@ fn what_the_exchange_refuses_has_its_reason() {
 
 #[test]
 fn a_browser_signs_in_once_by_its_link_and_trades_from_its_page_alone() {
-    signs_in(&Site::new());
-    signs_in(&Site::separate(&VenuePlan::bare_node()));
+    signs_in(&ApiVenue::new());
+    signs_in(&ApiVenue::separate(&VenuePlan::bare_node()));
 }
 
 #[test]
 fn the_cookie_is_secure_behind_a_proxy_with_tls() {
-    let site = Site::new();
+    let site = ApiVenue::new();
     let link = site.link();
     let proxy = Caller { headers: vec![("X-Forwarded-Proto", "https".into())], ..site.anybody() };
     let signed_in = proxy.get(link.split_once(&site.address.to_string()).unwrap().1);
     assert!(signed_in.headers["set-cookie"].contains("Secure"));
 }
 
-fn signs_in(site: &Site) {
+fn signs_in(site: &ApiVenue) {
     let link = site.link();
     let path = link.split_once(&site.address.to_string()).unwrap().1;
     let signed_in = site.anybody().get(path);
@@ -157,7 +157,7 @@ fn signs_in(site: &Site) {
 
 #[test]
 fn lists_and_cancel_all_select_by_symbol_time_and_order() {
-    let site = Site::new();
+    let site = ApiVenue::new();
     let globx = |side| json!({ "symbol": "GLOBX", "side": side, "quantity": "2", "price": "112" });
     let orders = [order("BUY", "1", "24.00"), globx("BUY"), globx("SELL"), globx("BUY")];
     let placed = orders.map(|order| site.trader.post("/v1/order", &order).json);

@@ -13,7 +13,7 @@ use rialto_site::http::printed_key;
 use rialto_site::{Caller, Running, Venue, eventually};
 use serde_json::{Value, json};
 
-use crate::site::Site;
+use crate::site::ApiVenue;
 use crate::trading::order;
 use crate::venue::{at, key_command, start};
 
@@ -142,7 +142,8 @@ fn without_postgresql_the_server_starts_and_refuses_only_applications() {
     let url = format!("postgres://rialto@{}/people", away.local_addr().unwrap());
     thread::spawn(move || away.incoming().for_each(drop));
     let key = rialto_reports::OpenKey::generate().seal_key().to_string();
-    let site = Site::with(&format!("venue.applications = '{url}'\napi.applications_key = '{key}'"));
+    let site =
+        ApiVenue::with(&format!("venue.applications = '{url}'\napi.applications_key = '{key}'"));
     let application = json!({
         "name": "Ada Lovelace", "birthDate": "1985-12-10", "nationality": "GB",
         "address": { "street": "12 Long Lane", "city": "London", "country": "GB" },
