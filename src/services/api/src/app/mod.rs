@@ -106,13 +106,13 @@ impl App {
         History::required(self.history.as_ref())
     }
 
-    /// Waits until the market's state has all that the cluster had committed at the call. This fails
-    /// on a deposed leader that has not noticed it yet, whose successor may have further orders.
+    /// Waits until the market's state has all that the cluster had committed at the call. This
+    /// fails on a leader that is deposed and does not know it, whose successor may have new orders.
     pub(crate) async fn read_barrier(&self, term: Term) -> Result<(), ApiError> {
         // At night there may be no OUCH session, but a new leader may have begun the next day.
         let is_day_over = self.market.read().is_day_over();
-        // The node ends the session of a stopped firm that sends many barriers, so such a firm sends
-        // one only to resolve a request in doubt.
+        // The node ends the session of a stopped firm that sends many barriers, so such a firm
+        // sends one only to resolve a request in doubt.
         let avoids_barrier =
             self.market.is_firm_stopped() && self.market.pending().in_doubt().is_empty();
         if is_day_over || avoids_barrier {

@@ -14,7 +14,9 @@ use crate::auth::keys;
 
 /// Adds a generated key to the file, which is created if necessary.
 pub(crate) fn add(path: &Path, key: &ApiKey) -> Result<(), Failure> {
-    let (id, secret, account) = (&key.id, key.secret.as_deref().unwrap_or_default(), key.account);
+    let id = &key.id;
+    let secret = key.secret.as_deref().unwrap_or_default();
+    let account = key.account;
     let scopes = if key.may_trade { r#""read", "trade""# } else { r#""read""# };
     let networks: Vec<_> = key.networks.iter().map(|network| format!("\"{network}\"")).collect();
     let entry = format!(

@@ -166,8 +166,8 @@ impl Sessions {
         }
     }
 
-    /// Ends the sessions that only this process knows. Call it when the leader changes, because they
-    /// may be signed out at another server meanwhile.
+    /// Ends the sessions that only this process knows. Call it when the leader changes, because
+    /// they may be signed out at another server meanwhile.
     pub(crate) fn forget_local(&self) {
         self.horizon.store(real_time().0, Ordering::Relaxed);
         for local in lock(&self.rows).values_mut().filter(|known| known.version.is_none()) {

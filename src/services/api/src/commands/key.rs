@@ -147,7 +147,8 @@ fn renew(config: &Path, id: &str) -> Result<(), Failure> {
         return Err(Failure::Other(why.to_owned()));
     }
     let mut new = ApiKey::generate(old.account, old.may_trade)?;
-    (new.networks, new.suspended) = (old.networks.clone(), old.suspended);
+    new.networks.clone_from(&old.networks);
+    new.suspended = old.suspended;
     store.write(&[new.add()])?;
     print(&new)?;
     store.write(&[old.revoke()]).map_err(|error| {
@@ -191,8 +192,11 @@ fn list(config: &Path, account: Option<AccountId>, as_json: bool) -> Result<(), 
     writeln!(out, "id                   account  scope  state      networks")?;
     for key in &keys {
         let networks = if key.networks.is_empty() { "any".into() } else { key.networks.join(",") };
-        let (id, networks) = (key.id.escape_debug().to_string(), networks.escape_debug());
-        let (account, scope, state) = (key.account, scope(key), state(key));
+        let id = key.id.escape_debug().to_string();
+        let networks = networks.escape_debug();
+        let account = key.account;
+        let scope = scope(key);
+        let state = state(key);
         writeln!(out, "{id:16}  {account:10}  {scope:5}  {state:9}  {networks}")?;
     }
     Ok(())

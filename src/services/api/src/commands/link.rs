@@ -34,7 +34,8 @@ pub(crate) struct Args {
 }
 
 pub(crate) fn run(args: &Args) -> Result<(), Failure> {
-    let (file, account) = (rialto_config::locate(args.config.as_deref())?, args.account.0);
+    let file = rialto_config::locate(args.config.as_deref())?;
+    let account = args.account.0;
     let mut store = KeyStore::open(&file)?;
     if let Some(why) = why_unserved(&file, account)? {
         return Err(Failure::Other(why.split(':').next().unwrap_or_default().to_owned()));

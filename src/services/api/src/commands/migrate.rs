@@ -37,7 +37,8 @@ pub(crate) fn run(args: &Args) -> Result<(), Failure> {
         return Ok(writeln!(out, "API keys: no keys file is named; nothing to do")?);
     };
     let invalid = |why: String| Failure::File { path: path.clone(), why };
-    let (name, text) = (path.display(), keys::read(&path).map_err(invalid)?);
+    let name = path.display();
+    let text = keys::read(&path).map_err(invalid)?;
     keys::parse(&text).map_err(invalid)?;
     let entries = keys::entries(&text).map_err(invalid)?;
     if entries.is_empty() && keys::marker(&text).is_some() {
@@ -58,7 +59,8 @@ pub(crate) fn run(args: &Args) -> Result<(), Failure> {
         return Err(invalid(why.to_owned()));
     }
     let aside = set_aside(&path, &config_file).map_err(|error| invalid(error.to_string()))?;
-    let (count, aside) = (new.len(), aside.display());
+    let count = new.len();
+    let aside = aside.display();
     writeln!(out, "{notes}API keys: imported {count} from {name}")?;
     Ok(writeln!(out, "API keys: {aside} still has their secrets; delete it")?)
 }
@@ -85,7 +87,8 @@ fn plan(
     let mut entries: Vec<_> = (1..).zip(entries).collect();
     // Of several entries with one id, the server used the one in force.
     entries.sort_by_key(|(_, key)| (key.secret.is_none(), key.suspended));
-    let (mut new, mut notes) = (BTreeMap::new(), Vec::new());
+    let mut new = BTreeMap::new();
+    let mut notes = Vec::new();
     for (number, key) in entries {
         let invalid = |why: &str| Failure::File {
             path: path.to_owned(),

@@ -225,7 +225,8 @@ impl PageQuery {
     /// Today's part of the page, with one more row that shows whether another page follows.
     pub(crate) fn of_today(&self) -> Selection {
         let &Self { account, instrument, after, .. } = self;
-        let (order, limit) = (self.order.map(OrderRef), self.limit + 1);
+        let order = self.order.map(OrderRef);
+        let limit = self.limit + 1;
         Selection { account, instrument, order, after, times: self.times(), limit }
     }
 

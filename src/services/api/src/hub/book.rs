@@ -24,7 +24,8 @@ pub(super) struct Levels {
 impl Levels {
     pub(super) fn new(state: &Books, symbol: Symbol, depth: u16) -> Self {
         let scale = Scale { decimals: 0, shown: 0 };
-        let (bids, asks) = (Vec::new(), Vec::new());
+        let bids = Vec::new();
+        let asks = Vec::new();
         let mut levels = Self { symbol, depth, scale, sequence: 0, bids, asks };
         if let Some(instrument) = state.view().find(symbol) {
             levels.scale = Scale::of(instrument);
@@ -52,7 +53,8 @@ impl Levels {
     /// subscribed depth.
     pub(super) fn update(&mut self, state: &Books, due: Nanos) -> Option<Value> {
         let instrument = state.view().find(self.symbol)?;
-        let (before, now) = (self.sequence, instrument.feed_sequence);
+        let before = self.sequence;
+        let now = instrument.feed_sequence;
         if now == before {
             return None;
         }
@@ -67,7 +69,9 @@ impl Levels {
             "a": self.encode(&differences(&self.asks, &asks)),
             "due": millis(due),
         });
-        (self.sequence, self.bids, self.asks) = (now, bids, asks);
+        self.sequence = now;
+        self.bids = bids;
+        self.asks = asks;
         Some(update)
     }
 

@@ -88,7 +88,8 @@ impl Counters {
         let mut counters: Vec<_> = reader.counters().collect();
         counters.extend(sums(&counters));
         let values = Values(counters.into_iter().collect());
-        let (now, totals) = (Instant::now(), state.ledger.totals());
+        let now = Instant::now();
+        let totals = state.ledger.totals();
         let is_dpdk = values.0.contains_key("order_entry.port.rx_packets");
         let names = if is_dpdk {
             ["port.rx_packets", "port.tx_packets"]
@@ -132,7 +133,9 @@ impl Counters {
                 "drops": drops(&values, is_dpdk),
             },
         });
-        (last.at, last.totals, last.frames) = (Some(now), totals, frames);
+        last.at = Some(now);
+        last.totals = totals;
+        last.frames = frames;
         last.writes = writes;
     }
 }
@@ -189,10 +192,12 @@ fn journal(values: &Values, before: Writes, writes_per_second: u64) -> Value {
 fn cluster(values: &Values, node: u64) -> Value {
     let voters = values.get("replica.voters");
     if voters == 0 {
-        let (term, committed) = (values.get("sequencer.term"), values.get("sequencer.frames"));
+        let term = values.get("sequencer.term");
+        let committed = values.get("sequencer.frames");
         return json!({ "quorum": 1, "nodes": [leader(node, term, committed)] });
     }
-    let (term, own) = (values.get("replica.term"), Role::of(|name| values.0.get(name).copied()));
+    let term = values.get("replica.term");
+    let own = Role::of(|name| values.0.get(name).copied());
     let [committed, leader_committed] =
         ["committed_index", "told_index"].map(|name| values.get(&format!("replica.{name}")));
     let role = match (own.leads(), values.get("replica.votes") > 0) {

@@ -42,7 +42,9 @@ const PENDING_POLL: Duration = Duration::from_millis(1);
 #[derive(Debug)]
 pub(crate) struct Market {
     state: RwLock<State>,
+    /// Lets requests overtake a follower that works off a backlog, at the lock of `state`.
     priority: Priority,
+    /// Has a lock of its own, so that sending a request does not wait for a batch of events.
     pending: Mutex<Pending>,
     /// Only the follower thread uses it.
     tail: Mutex<LogTail>,
@@ -57,6 +59,7 @@ pub(crate) struct Market {
     caught_up_to: AtomicU64,
     is_replaced: AtomicBool,
     directory: PathBuf,
+    /// The follower thread, for [`Market::wake`].
     follower: OnceLock<Thread>,
     stop: AtomicBool,
 }
@@ -68,6 +71,7 @@ impl Market {
         stop: &AtomicBool,
     ) -> Result<Option<Arc<Self>>, ViewError> {
         let Some(mut tail) = settings.plane.await_logs(stop)? else { return Ok(None) };
+        // On a host that follows, this waits a moment for the leader's first commit.
         tail.first_state();
         let freshness = settings.lags.reader("api");
         let state = State::replay(settings, tail.events(), &freshness)?;

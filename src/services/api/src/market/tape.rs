@@ -59,7 +59,8 @@ impl Default for Tape {
 
 impl Tape {
     fn with_capacity(trades_max: usize) -> Self {
-        let (instruments, kept) = (HashMap::new(), VecDeque::new());
+        let instruments = HashMap::new();
+        let kept = VecDeque::new();
         Self { instruments, kept, trades_max, seen_from: Horizon::default(), sequence: 0 }
     }
 

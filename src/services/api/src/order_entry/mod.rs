@@ -131,10 +131,10 @@ impl OrderEntry<'_> {
         }
         let receipt = self.send(request).await?;
         match timeout(ANSWER_MAX, receipt.outcome).await {
-            Ok(Ok(Outcome::Unknown)) => Err(unanswered()),
+            // The term has ended, or the wait has timed out.
+            Ok(Ok(Outcome::Unknown)) | Err(_) => Err(unanswered()),
             Ok(Ok(outcome)) => Ok(Reply { outcome, latency: receipt.sent_at.elapsed() }),
             Ok(Err(_never_received)) => Err(unavailable()),
-            Err(_timed_out) => Err(unanswered()),
         }
     }
 

@@ -53,7 +53,8 @@ pub(crate) async fn show(
         None => None,
     };
     app.market.await_books().await?;
-    let (state, books) = (app.market.read(), app.market.books.read());
+    let state = app.market.read();
+    let books = app.market.books.read();
     let shares = &state.ledger.account(number).ok_or_else(unknown_account)?.shares;
     let holdings =
         shares.iter().filter(|(_, shares)| **shares != 0).filter_map(|(&id, &shares)| {

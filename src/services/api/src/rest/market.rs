@@ -83,7 +83,9 @@ pub(crate) async fn status(State(app): State<Arc<App>>, request: Extensions) -> 
     Json(Status {
         live,
         date: day.map(|day| {
-            let (year, month, of_month) = (day.date / 10_000, day.date / 100 % 100, day.date % 100);
+            let year = day.date / 10_000;
+            let month = day.date / 100 % 100;
+            let of_month = day.date % 100;
             format!("{year:04}-{month:02}-{of_month:02}")
         }),
         session: day.map(|day| day.session.text()),
@@ -231,14 +233,16 @@ pub(crate) async fn products(
 
 fn product(state: &Books, instrument: &Instrument) -> Product {
     let defined = &instrument.defined.event;
-    let (day, scale) = (defined.day_prices(), Scale::of(instrument));
+    let day = defined.day_prices();
+    let scale = Scale::of(instrument);
     let short = |units: u64| decimal(units.into(), instrument.price_decimals(), 0);
     let step =
         |step: TickStep| TickTableStep { from: short(step.from.0), tick_size: short(step.tick) };
-    let (view, last) = (state.view(), instrument.action.map(|told| told.event));
+    let view = state.view();
+    let last = instrument.action.map(|told| told.event);
     let reason = last.map(|it| String::from_utf8_lossy(&it.reason).trim().to_owned());
-    let (causes, collar) =
-        (last.iter().flat_map(TradingAction::halt_causes), view.collar(instrument));
+    let causes = last.iter().flat_map(TradingAction::halt_causes);
+    let collar = view.collar(instrument);
     let action = |it: &ActionTerms| {
         let (r#type, terms) = match it.kind()? {
             ActionKind::Dividend => {

@@ -146,7 +146,8 @@ async fn store<T: Send + 'static>(
 ) -> Result<T, ApiError> {
     /// Changes wait here, not each on a thread of its own.
     static TURN: tokio::sync::Mutex<()> = tokio::sync::Mutex::const_new(());
-    let (app, _turn) = (Arc::clone(app), TURN.lock().await);
+    let app = Arc::clone(app);
+    let _turn = TURN.lock().await;
     let changed = tokio::task::spawn_blocking(move || change(&app.sessions)).await;
     changed.unwrap_or_else(|panic| Err(Failure::Other(panic.to_string()))).map_err(|error| {
         tracing::warn!("cannot store a browser's session: {error}");

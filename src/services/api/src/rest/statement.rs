@@ -126,7 +126,8 @@ fn write(
     day: Date,
     out: &mut impl Write,
 ) -> Result<(), ReportError> {
-    let (up_to, date) = (millis(reports.reached()?.1), day.to_string());
+    let up_to = millis(reports.reached()?.1);
+    let date = day.to_string();
     let empty = Statement { account: account.to_string(), date, up_to, movements: Vec::new() };
     let empty = serde_json::to_string(&empty).map_err(|error| Output(error.into()))?;
     let (head, end) = empty.split_at(empty.len() - "]}".len());

@@ -59,7 +59,8 @@ pub(crate) async fn trades(
     let (id, after, horizon, kept) = {
         let state = app.market.live_books().await?;
         let instrument = state.find(&query.symbol)?;
-        let (id, scale) = (instrument.id(), Scale::of(instrument));
+        let id = instrument.id();
+        let scale = Scale::of(instrument);
         let after = match (query.after, query.start_time, query.end_time) {
             (None, None, None) => {
                 let today = state.tape.after(id, MatchNumber::NONE);
