@@ -255,7 +255,7 @@ pub(crate) async fn keep_logged_in(
         let is_wanted =
             || session.wants_port() && (is_up.load(Ordering::Relaxed) || access.login() == login);
         tokio::select! {
-            () = ouch.run_observed(|login| access.on_login(secret, *verifier, login)) => {}
+            () = ouch.run(|login| access.on_login(secret, *verifier, login)) => {}
             () = async { while is_wanted() { access.await_change().await } } => {}
         }
         is_up.store(false, Ordering::Relaxed);

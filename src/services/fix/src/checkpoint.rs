@@ -74,7 +74,7 @@ pub(crate) fn resume(
     };
     let (follower, contents) = Follower::resume_orders(tail.events(), file, objection)?;
     let Some(contents) = contents else { return Ok(Resumed { follower, saved: None }) };
-    let (day_start, _) = contents.state.orders.ledger.day();
+    let day_start = contents.state.orders.ledger.day_start().sequence;
     for (session, saved) in sessions.iter().zip(contents.sessions) {
         if let Some(saved) = saved
             && role.serves(session)

@@ -349,7 +349,7 @@ impl SessionHandler for OuchSender {
         receiver
     }
 
-    fn heard(&self) {
+    fn poll_log(&self) {
         self.session.log_follower().poll();
     }
 

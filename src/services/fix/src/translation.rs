@@ -2,7 +2,7 @@
 
 use ironfix_core::message::RawMessage;
 use rialto_broker::number::{Scale, parse};
-use rialto_broker::terms::{CONTINUOUS, LIFE_S_MAX, Terms};
+use rialto_broker::terms::{CONTINUOUS, Increments, LIFE_S_MAX, Terms};
 use rialto_market_data::views::Instrument;
 use rialto_protocol::types::{
     AccountId, ClOrdId, ClientOrderId, Conditions, Date, Nanos, Price, Quantity, Side, Symbol,
@@ -53,9 +53,10 @@ pub(crate) fn replace(
     }
     let mut terms = original;
     apply(&mut terms, message, instrument, now)?;
-    let listing = (instrument.defined.event.lot_size, market.view().ticks(instrument));
+    let lot = instrument.defined.event.lot_size;
+    let increments = Increments { lot, ticks: market.view().ticks(instrument) };
     let rules = market.reports.saved.orders.ledger.rules();
-    let (replace, mut options) = terms.replace(&original, listing, rules, now)?;
+    let (replace, mut options) = terms.replace(&original, increments, rules, now)?;
     identify(&mut options, message)?;
     Ok(Request::Replace { message: replace, options, terms, is_reduction: terms.reduce(&original) })
 }

@@ -479,7 +479,7 @@ impl ReportBuilder {
     fn on_busted(&mut self, event: &FillBusted, header: &EventHeader) {
         let FillBusted { account, match_number, price, .. } = *event;
         let orders = &mut self.saved.orders;
-        let traded = orders.ledger.order_of_fill(account, match_number, (event.order, event.side));
+        let traded = orders.ledger.order_of_fill(account, match_number, event.order, event.side);
         let latest = orders.ledger.find_last(traded);
         let order = latest.as_ref().map_or(traded, |latest| latest.reference);
         let quantity = event.quantity.0;
@@ -496,7 +496,7 @@ impl ReportBuilder {
     fn on_corrected(&mut self, event: &FillCorrected, header: &EventHeader) {
         let FillCorrected { account, match_number, price, .. } = *event;
         let orders = &mut self.saved.orders;
-        let traded = orders.ledger.order_of_fill(account, match_number, (event.order, event.side));
+        let traded = orders.ledger.order_of_fill(account, match_number, event.order, event.side);
         let Some(latest) = orders.ledger.find_last(traded) else { return };
         let fill = orders.event_of_fill(account, match_number, traded);
         let key = FillKey { match_number: match_number.0, side: event.side };
@@ -549,5 +549,5 @@ fn rejection_of(event: &Rejected) -> Rejection {
     if event.reason == RejectReason::ClientOrderIdUsed.code() {
         return DUPLICATE;
     }
-    Rejection::new(order_reject_reason(event.reason), refusal::reason(event.reason).1)
+    Rejection::new(order_reject_reason(event.reason), refusal::reason(event.reason).description)
 }

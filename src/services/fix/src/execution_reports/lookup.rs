@@ -61,7 +61,7 @@ impl<'a> SessionOrders<'a> {
             return Some(order);
         }
         let order_id = number_of(cl_ord_id.text().strip_prefix(BY_ORDER_ID.as_bytes())?)?;
-        let (order, _) = ledger.find(OrderRef(order_id))?;
+        let order = ledger.find(OrderRef(order_id))?.order;
         (order.port == port).then_some(order)
     }
 

@@ -175,8 +175,7 @@ impl ReportBuilder {
         let reference = &self.saved.reference;
         let ledger = &mut self.saved.orders.ledger;
         // Reports are built from the events, so the ledger's own notifications are not needed.
-        drop(ledger.take_answers());
-        drop(ledger.take_changes());
+        ledger.discard_notifications();
         ledger.spill(|port| {
             reference.order_entry.contains_key(&port)
                 || reference.firm_of(port).is_some_and(|firm| self.routing.has_drop_copy(firm))

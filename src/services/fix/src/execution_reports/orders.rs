@@ -50,7 +50,12 @@ pub(super) struct FillKey {
 impl Orders {
     pub(super) fn new(spill_directory: PathBuf) -> Self {
         Self {
-            ledger: Ledger::new(None, true).spilling(spill_directory, ledger::Scope::Port),
+            ledger: Ledger::new(ledger::Settings {
+                port: None,
+                tracks_accounts: true,
+                scope: ledger::Scope::Port,
+                spill_directory: Some(spill_directory),
+            }),
             unidentified: None,
             recent_ids: HashMap::default(),
             previous_day_ids: HashMap::default(),

@@ -83,7 +83,7 @@ impl SavedState {
 
     /// An execution report with the present state of an order.
     pub(super) fn execution(&self, order: &Order, stamp: Stamp, exec_type: ExecType) -> Execution {
-        let details = self.orders.ledger.find(order.reference).map(|(_, details)| details);
+        let details = self.orders.ledger.find(order.reference).map(|record| record.details);
         Execution {
             stamp,
             exec_type,
