@@ -4,7 +4,6 @@ import itertools
 import signal
 import time
 import unittest
-import warnings
 from unittest import mock
 
 import rialto
@@ -136,14 +135,12 @@ class TrueView(unittest.TestCase):
             order = second.enter("B", 100, "GLAS", ASK)
         self.assertEqual(order.filled, 100)
 
-    def test_only_a_price_of_none_warns_of_its_market_order(self) -> None:
-        with self.assertWarnsRegex(UserWarning, "rialto.MARKET"):
+    def test_a_price_of_none_is_no_market_order(self) -> None:
+        with self.assertRaisesRegex(ValueError, "rialto.MARKET"):
             self.venue.enter("B", 1, "GLAS", None)
-        with warnings.catch_warnings():
-            warnings.simplefilter("error")
-            self.venue.enter("B", 2, "GLAS", rialto.MARKET)
+        self.venue.enter("B", 2, "GLAS", rialto.MARKET)
         self.venue.close()
-        self.assertEqual(self.bought(), 3)
+        self.assertEqual(self.bought(), 2)
 
     def test_the_reference_names_the_order_in_the_feed_after_each_replace(self) -> None:
         order, book = self.venue.enter("B", 200, "GLAS", 810000), self.venue.books["GLAS"]

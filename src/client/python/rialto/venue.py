@@ -29,6 +29,7 @@ _ENTER = struct.Struct(">cIcI8sQcc3s14sH")
 _REPLACE = struct.Struct(">cIIIQccc14sH")
 _CANCEL = struct.Struct(">cII")
 _MARKET = 0x7FFFFFFF
+_NUMBER_OF_CARRIED_ORDER = 0x83
 _TIMES_IN_FORCE = {"day": b"0", "gtc": b"1", "ioc": b"3"}
 _CROSS_TYPES = {None: b"N", "open": b"O", "close": b"C", "halt": b"H"}
 _SYMBOL = re.compile("[!-~][ -~]{0,7}")
@@ -99,10 +100,9 @@ def _whole(name: str, value: int, end: int) -> int:
 
 def _limit(price: int | _Price | None) -> int | None:
     if price is None:
-        warnings.warn(
-            "a price of None, as of an empty side of a book, makes a market order; "
-            "pass rialto.MARKET if you mean that",
-            stacklevel=3,
+        raise ValueError(
+            "the price is None, as that of an empty side of a book is; "
+            "pass rialto.MARKET for a market order"
         )
     return None if isinstance(price, _Price) else price
 
@@ -192,7 +192,7 @@ class Venue:
         side: str,
         shares: int,
         symbol: str,
-        price: int | _Price | None,
+        price: int | _Price,
         *,
         time_in_force: str = "day",
         hidden: bool = False,
@@ -486,6 +486,8 @@ class Venue:
                 self._fill(fill[0], it.match, getattr(it, "shares", 0), fill[1])
         elif isinstance(it, ouch.AccountAnswer):
             self._number = max(self._number, it.next_number)
+        elif isinstance(it, ouch.Rejected) and it.reason == _NUMBER_OF_CARRIED_ORDER:
+            pass  # The order that has this number stays.
         elif order := self.orders.get(getattr(it, "number", 0)):
             if isinstance(it, ouch.Executed):
                 it = it._replace(price=self._to_feed(order.symbol, it.price))
