@@ -73,7 +73,8 @@ impl Engine {
         }
     }
 
-    /// Splits at once, whatever the date, and pays no fractions.
+    /// Splits at once, whatever the date. It pays no fractions, so from version 8 on it refuses a
+    /// ratio that can leave any.
     pub(crate) fn split_instrument(
         &mut self,
         split: &InstrumentSplit,
@@ -83,6 +84,10 @@ impl Engine {
         self.may_change()?;
         if self.day.is_some() {
             return Err(Refusal::Day);
+        }
+        let leaves_fractions = !split.new_shares.is_multiple_of(split.old_shares);
+        if leaves_fractions && self.manager.rules.fractions_need_a_payer() {
+            return Err(Refusal::Invalid);
         }
         let done = self.manager.split(split, None)?;
         self.finish_split(done, split, requester, out);

@@ -226,6 +226,9 @@ impl OrderManager {
                     (Price(0), _) => (ticks.first()..=Price::MAX).contains(&exact),
                     (given, _) => ticks.allows(given),
                 })?;
+                if terms.leaves_fractions() && self.rules.fractions_need_a_payer() {
+                    self.account(row.controls.issue.account).ok_or(Refusal::Unknown)?;
+                }
                 Ok(after.reference_price)
             }
             Some(ActionKind::NewSymbol) => {

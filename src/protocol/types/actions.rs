@@ -64,6 +64,12 @@ layout! {
 }
 
 impl ActionTerms {
+    /// Whether this is a split after which a holder may have a fraction of a share.
+    #[must_use]
+    pub fn leaves_fractions(&self) -> bool {
+        self.kind() == Some(ActionKind::Split) && !self.new_shares.is_multiple_of(self.old_shares)
+    }
+
     /// An action of this kind and date, whose other fields are zero.
     #[must_use]
     pub fn new(kind: ActionKind, date: u32) -> Self {

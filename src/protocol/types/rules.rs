@@ -349,6 +349,61 @@ impl Rules {
         self.version >= 8
     }
 
+    /// A split that can leave fractions of a share is refused unless an issuer's account pays for
+    /// them. Before version 8 they were dropped unpaid.
+    #[doc(hidden)]
+    #[must_use]
+    pub const fn fractions_need_a_payer(self) -> bool {
+        self.version >= 8
+    }
+
+    /// A market order that no collar, band or daily limit bounds stops after 10 %. Before version 8
+    /// a buy paid up to twice the last price, and a sale took any price.
+    #[doc(hidden)]
+    #[must_use]
+    pub const fn market_orders_have_a_collar(self) -> bool {
+        self.version >= 8
+    }
+
+    /// An order whose number a carried order has taken is rejected. Before version 8 it counted as
+    /// a retransmission, and got no answer.
+    #[doc(hidden)]
+    #[must_use]
+    pub const fn carried_numbers_are_rejected(self) -> bool {
+        self.version >= 8
+    }
+
+    /// While the disk is nearly full, orders are rejected with a code that says so, and a Replace
+    /// leaves its original. Before version 8 the code blamed the firm, and the original was lost.
+    #[doc(hidden)]
+    #[must_use]
+    pub const fn full_disk_has_a_reason(self) -> bool {
+        self.version >= 8
+    }
+
+    /// A price above the highest one of the feed is rejected. Before version 8 the feed showed its
+    /// highest price instead.
+    #[doc(hidden)]
+    #[must_use]
+    pub const fn feed_bounds_prices(self) -> bool {
+        self.version >= 8
+    }
+
+    /// A firm without self-match prevention can get it. Before version 8 that needed a new firm.
+    #[doc(hidden)]
+    #[must_use]
+    pub const fn self_match_can_be_set(self) -> bool {
+        self.version >= 8
+    }
+
+    /// A day that begins under these rules ends at its third midnight at the latest, because the
+    /// feed's timestamps hold 78 hours. Before version 8 only a calendar or an operator ended it.
+    #[doc(hidden)]
+    #[must_use]
+    pub const fn days_end_in_time(self) -> bool {
+        self.version >= 8
+    }
+
     /// The number of decimals that an instrument's prices have on a feed configured for `feed`
     /// decimals. Before version 2 the feed had the decimals of each instrument, `own`.
     #[doc(hidden)]
@@ -403,7 +458,8 @@ impl Rules {
             3 => 9,
             4 => 10,
             5 => 11,
-            _ => 12,
+            6 | 7 => 12,
+            _ => 13,
         }
     }
 }

@@ -183,6 +183,13 @@ impl Planner<'_> {
         {
             let mut terms = ActionTerms::new(ActionKind::Split, split.date.number());
             (terms.new_shares, terms.old_shares) = (split.new, split.old);
+            if terms.leaves_fractions() && !(defined.has_issuer(there) && life.issue.account != 0) {
+                let rule = "can leave fractions of a share, for which no account pays: give the \
+                            instrument an issuer_account and apply that first";
+                let key = format!("instrument[{index}].splits");
+                self.differences.push(self.source.broken(key, split, rule));
+                return false;
+            }
             if is_last(split) {
                 if wanted.reference_price == there.reference_price && !follows {
                     let key = format!("instrument[{index}].reference_price");

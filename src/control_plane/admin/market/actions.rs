@@ -2,6 +2,7 @@
 
 use std::{fmt, io};
 
+use rialto_client::SessionClient;
 use rialto_config::market::{Defined, parse_symbol};
 use rialto_config::{Config, decimal};
 use rialto_control_plane::market::read_defined;
@@ -13,7 +14,7 @@ use rialto_protocol::types::{
 use rialto_restart::current_state;
 use rialto_runtime::agent::real_time;
 
-use super::operator::{Answer, Operator};
+use super::operator::{Answer, Operator, active_rules};
 use super::phase::symbol;
 use crate::AdminError;
 
@@ -39,7 +40,8 @@ pub(super) enum Command {
     #[command(after_help = "Example:\n  \
         rialto market split ACME 2:1 --date 2027-12-01\n\n\
         Positions and the instrument's limits in shares are multiplied, and the last price is \
-        divided. Its issuer_account pays for fractions of a share; without one they are dropped.")]
+        divided. Its issuer_account pays for fractions of a share; without one, a split that can \
+        leave any is refused.")]
     Split {
         #[command(flatten)]
         of: Dated,
@@ -147,10 +149,11 @@ pub(super) fn run(command: &Command) -> Result<(), AdminError> {
     if let Some(defined) = defined.filter(is_checked) {
         defined.check_date(date, real_time(), late).map_err(refused)?;
     }
-    if is_split && !new.is_multiple_of(old) {
-        warn_of_fractions(operator, defined, &action);
+    let mut session = operator.login(SessionId::BLANK, 0)?;
+    if is_split && action.terms.leaves_fractions() {
+        check_payer(symbol, defined, &mut session)?;
     }
-    let (mut session, mut requests) = (operator.login(SessionId::BLANK, 0)?, operator.requests());
+    let mut requests = operator.requests();
     match requests.ask(&mut session, action.lines()) {
         Err(AdminError::Refused(Some(Refusal::Version))) if is_split => {
             if requests.ask(&mut session, action.split().lines())? != Answer::Done {
@@ -177,31 +180,27 @@ pub(super) fn run(command: &Command) -> Result<(), AdminError> {
     Ok(())
 }
 
-/// Far from the logs it can only name the danger.
-fn warn_of_fractions(operator: &Operator, defined: Option<&Defined>, split: &CorporateAction) {
-    let symbol = split.symbol;
-    let Some(defined) = defined else {
-        println!(
-            "without an issuer_account fractions are dropped unpaid; `rialto doctor` counts them"
-        );
-        return;
-    };
-    if defined.instrument(symbol).is_none_or(|row| defined.has_issuer(row)) {
-        return;
-    }
-    println!("{symbol} has no issuer_account, so fractions will be dropped unpaid");
-    match operator.config().and_then(|config| Ok(current_state(&config)?)) {
-        Ok(engine) => {
-            let manager = engine.order_manager();
-            let row = manager.instruments.rows().iter().find(|row| row.symbol == symbol);
-            match row.and_then(|row| loss(manager, row, &split.terms)) {
-                Some(loss) => println!("as of now {loss}; {FRACTIONS_REMEDY}"),
-                None => println!("as of now no holder would have one"),
-            }
+/// Refuses a split whose fractions no account pays for. The engine does so only from version 8 of
+/// the rules on, so far from the logs an earlier version leaves nobody to check it.
+fn check_payer(
+    symbol: Symbol,
+    defined: Option<&Defined>,
+    session: &mut SessionClient,
+) -> Result<(), AdminError> {
+    match defined {
+        Some(defined) if defined.instrument(symbol).is_some_and(|row| !defined.has_issuer(row)) => {
+            Err(refused(NO_PAYER))
         }
-        Err(error) => println!("they cannot be counted: {error}"),
+        None if !active_rules(session)?.fractions_need_a_payer() => Err(refused(
+            "the split can leave fractions, and only the logs say whether an issuer_account pays \
+             for them: run this on a host of the venue, or run `rialto cluster activate 8` first",
+        )),
+        _ => Ok(()),
     }
 }
+
+const NO_PAYER: &str = "the split can leave fractions of a share, so the instrument needs an \
+                        issuer_account in the market file, which pays for them";
 
 /// How to keep holders from losing the fractions of a split.
 pub const FRACTIONS_REMEDY: &str =
@@ -242,6 +241,9 @@ const fn cause(why: Refusal, kind: ActionKind) -> Option<&'static str> {
     Some(match (why, kind) {
         (Refusal::Unknown, ActionKind::Dividend) => {
             "the instrument needs an issuer_account in the market file"
+        }
+        (Refusal::Unknown, ActionKind::Split) => {
+            "no instrument has this symbol, or it needs an issuer_account that pays for fractions"
         }
         (Refusal::Unknown, _) => "no instrument has this symbol",
         (Refusal::Phase, _) => "the instrument is retired",

@@ -261,7 +261,7 @@ pub(super) fn on_host(config: &Config) -> Result<(SessionClient, Requests), Admi
 }
 
 /// Nodes that do not answer know only the first version.
-fn active_rules(session: &mut SessionClient) -> Result<Rules, AdminError> {
+pub(super) fn active_rules(session: &mut SessionClient) -> Result<Rules, AdminError> {
     session.ask(Question::Version)?;
     let deadline = Instant::now() + VERSION_TIMEOUT;
     while Instant::now() < deadline {

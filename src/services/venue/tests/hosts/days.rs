@@ -339,7 +339,7 @@ fn a_halt_in_a_break_outlasts_it() {
 }
 
 #[test]
-fn command_doctor_and_desk_count_the_fractions_that_no_issuer_pays() {
+fn a_split_whose_fractions_no_issuer_pays_is_refused_or_reported() {
     let file = SMALL_MARKET.replacen("issuer_account", "# issuer_account", 1);
     let venue = Venue::start(&VenuePlan::new(1).only(&[Program::Desk]).market(file.clone()));
     let said = |words: &str| venue.run(1, &words.split(' ').collect::<Vec<_>>()).1;
@@ -350,9 +350,12 @@ fn command_doctor_and_desk_count_the_fractions_that_no_issuer_pays() {
     for harmless in [split("GLOBX 1:3", 7), split("ACME 4:1", 7)] {
         assert!(harmless.starts_with("announced") && !harmless.contains("lose"), "{harmless}");
     }
-    // Each has 40,000 shares at 6.25 by then, and one is left over.
+    must_say(&split("ACME 1:3", 8), &["refused", "issuer_account"]);
+    apply(&venue, 1, SMALL_MARKET);
+    assert!(split("ACME 1:3", 8).starts_with("announced"));
+    // The issuer is removed again. Each holder has 40,000 shares at 6.25 by then, and one is left.
     let loss = "2 holders lose 0.6666 new shares worth 12.5000 USD, at most 6.2500 USD each";
-    for told in [split("ACME 1:3", 8), said("doctor"), apply(&venue, 1, &file)] {
+    for told in [apply(&venue, 1, &file), said("doctor")] {
         must_say(&told, &[loss, "issuer_account"]);
     }
     eventually("the desk warns", || desk().contains(loss));
