@@ -37,7 +37,8 @@
 //!   or if there is no reference price. A market order counts on either side at the price at which
 //!   a buy holds cash.
 //! - Market orders are never rejected because of the collar. Instead it bounds the price at which
-//!   they trade and the cash that they hold; without a collar, [`MARKET_COLLAR`] applies.
+//!   they trade and the cash that they hold; without a collar, band or daily limit,
+//!   [`DEFAULT_COLLAR`] applies.
 //!   Auction orders without a limit price have the auction's own collar.
 //! - A count that exceeds 63 bits is unknown for the rest of the day and then exceeds every limit.
 //!   Without a limit it has no effect.
@@ -59,8 +60,10 @@ use super::{Instrument, OrderManager, Port, Trading, cross_of};
 
 const BASIS_POINTS: u64 = 10_000;
 
-/// The collar of market orders if no other is set, in basis points: a buy pays at most twice the
-/// reference price.
+/// The collar of a market order that has no collar, band or daily limit, in basis points.
+const DEFAULT_COLLAR: u32 = 1_000;
+/// The widest collar of market orders, in basis points: a buy pays at most twice the reference
+/// price.
 pub(super) const MARKET_COLLAR: u32 = 10_000;
 
 /// The worst price at which an order of this side may trade: `collar` basis points from the
@@ -179,6 +182,10 @@ pub(super) fn prices_of(
         return OrderPrices { limit: Price::MARKET, worth: instrument.trading.collar };
     }
     // Any other market order trades up to its collar, and counts on either side like a buy.
+    let is_unbounded = limits.collar == u32::MAX && !has_band && instrument.day.limits.is_none();
+    if is_unbounded && rules.market_orders_have_a_collar() {
+        return default_market_prices(side, instrument);
+    }
     let collar = limits.collar.min(MARKET_COLLAR);
     let bound = |buys| {
         let ticks = instrument.ticks();
@@ -186,6 +193,15 @@ pub(super) fn prices_of(
     };
     let limit = bound(side.is_buy());
     OrderPrices { limit: if has_band { in_band(limit) } else { limit }, worth: bound(true) }
+}
+
+/// The prices of a market order that nothing else bounds: [`DEFAULT_COLLAR`] from the reference
+/// price, and at least one tick.
+#[cold]
+fn default_market_prices(side: Side, instrument: &Instrument) -> OrderPrices {
+    let bounds = instrument.around(instrument.reference(), DEFAULT_COLLAR.into());
+    let (lowest, highest) = bounds.expect("without a reference price the order was rejected");
+    OrderPrices { limit: if side.is_buy() { highest } else { lowest }, worth: highest }
 }
 
 /// The price that a sale may bring now, 0 = unknown. Before an auction the best bid says little

@@ -140,6 +140,14 @@ impl Naive {
     }
 
     fn collared(&self, ticket: &Ticket, buys: bool) -> u64 {
+        let listing = ticket.listing;
+        let is_bounded = self.limits_of(ticket, "Collar").next().is_some()
+            || self.band(listing).is_some()
+            || self.daily_limits(listing) != (0..=u64::MAX);
+        if !is_bounded {
+            let tenth = self.around(listing, self.last_price[listing], 1_000).unwrap();
+            return if buys { *tenth.end() } else { *tenth.start() };
+        }
         let collar = self.tightest(ticket, "Collar").min(10_000).unsigned_abs();
         self.collar(ticket, collar, buys)
     }
