@@ -225,8 +225,18 @@ impl Planner<'_> {
                 0 => Capacity::open_orders_default(defined.orders),
                 most => most,
             };
-            let rules = (wanted.self_match_key, there.self_match_key);
             let was = there.open_orders_max;
+            let had_none = there.self_match_key == SelfMatchKey::None.byte();
+            let [wanted_rule, present_rule] =
+                [wanted.self_match_key, there.self_match_key].map(self_match_word);
+            // This comes first, because a raise must repeat the firm's rule.
+            if had_none && wanted_rule != present_rule && defined.rules().self_match_can_be_set() {
+                let text = format!("~ firm {}: self_match none -> {wanted_rule}", wanted.code);
+                let define = FirmDefine { open_orders_max: was, ..*wanted };
+                self.add_waiting(text, &define, defined.day_is_open);
+            } else {
+                self.keys("firm", index).same("self_match", wanted_rule, present_rule);
+            }
             if most > was && defined.rules().firm_limits_rise() {
                 let text = format!("~ firm {}: open_orders_max {was} -> {most}", wanted.code);
                 self.add_waiting(
@@ -237,8 +247,6 @@ impl Planner<'_> {
             } else {
                 self.keys("firm", index).same("open_orders_max", &most, &was);
             }
-            let mut keys = self.keys("firm", index);
-            keys.same("self_match", self_match_word(rules.0), self_match_word(rules.1));
         }
         for (&firm, &wanted) in &market.leis {
             let there = defined.leis.get(&firm).copied().flatten();

@@ -50,8 +50,8 @@ impl Engine {
         requester: Requester,
         out: &mut dyn EventSink,
     ) -> Result<(), Refusal> {
-        let raised = if self.day.is_none() { self.manager.raise_firm(define) } else { None };
-        let id = raised.map_or_else(|| self.manager.define_firm(define), Ok)?;
+        let changed = if self.day.is_none() { self.manager.change_firm(define) } else { None };
+        let id = changed.map_or_else(|| self.manager.define_firm(define), Ok)?;
         let firm = self.manager.firms.get(id.0.into()).expect("just defined");
         self.emit(Route::port(requester.port), &firm_defined(firm, requester.request), out);
         if self.day.is_some() {

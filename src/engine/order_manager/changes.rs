@@ -7,7 +7,7 @@ use rialto_protocol::types::command::{
 };
 use rialto_protocol::types::{
     Date, FirmId, InstrumentId, OwnPort, PortId, PortName, Price, Quantity, Refusal, RiskKey,
-    RiskScope, Rules, Ticks,
+    RiskScope, Rules, SelfMatchKey, Ticks,
 };
 
 use super::table::{is_name, name_key};
@@ -150,9 +150,14 @@ impl OrderManager {
         Ok((id, Effects { balances, limits, short_limits }))
     }
 
-    /// Raises the open orders of a firm between two days; `None` if the definition is no raise
+    /// Changes a firm between two days; `None` if the definition is no change that is allowed.
+    pub(crate) fn change_firm(&mut self, define: &FirmDefine) -> Option<FirmId> {
+        self.raise_firm(define).or_else(|| self.prevent_self_matches(define))
+    }
+
+    /// Raises the open orders of a firm; `None` if the definition is no raise
     /// within the capacity.
-    pub(crate) fn raise_firm(&mut self, define: &FirmDefine) -> Option<FirmId> {
+    fn raise_firm(&mut self, define: &FirmDefine) -> Option<FirmId> {
         let id = self.firm(define.code).filter(|_| self.rules.firm_limits_rise())?;
         let left = self.orders_left();
         let firm = self.firms.get_mut(id.0.into())?;
@@ -164,6 +169,20 @@ impl OrderManager {
         firm.find_room();
         // Their windows have the old size, and the next day forgets them anyway.
         self.client_order_ids.start_day();
+        Some(id)
+    }
+
+    /// Turns self-match prevention on for a firm that has none; `None` if the definition asks for
+    /// anything else. It never changes again, because brokers rely on it.
+    fn prevent_self_matches(&mut self, define: &FirmDefine) -> Option<FirmId> {
+        let id = self.firm(define.code).filter(|_| self.rules.self_match_can_be_set())?;
+        let firm = self.firms.get_mut(id.0.into())?;
+        let key = SelfMatchKey::from_byte(define.self_match_key)?;
+        let turns_on = firm.self_match_key == SelfMatchKey::None && key != SelfMatchKey::None;
+        if !turns_on || define.open_orders_max != firm.open_orders_max {
+            return None;
+        }
+        firm.self_match_key = key;
         Some(id)
     }
 
