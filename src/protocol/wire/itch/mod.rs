@@ -450,10 +450,12 @@ fn view<T: FromBytes + KnownLayout + Immutable + Unaligned>(bytes: &[u8]) -> Res
 
 impl Header {
     /// The header of a message about `instrument`, or about none, with a timestamp in nanoseconds
-    /// since midnight.
+    /// since midnight. The field holds 78 hours; a later time stays at its highest value, so that
+    /// timestamps never go back.
     #[must_use]
     pub fn new(kind: u8, instrument: InstrumentId, timestamp: u64) -> Self {
-        let [_, _, timestamp @ ..] = timestamp.to_be_bytes();
+        const HIGHEST: u64 = (1 << 48) - 1;
+        let [_, _, timestamp @ ..] = timestamp.min(HIGHEST).to_be_bytes();
         Self { kind, locate: instrument.0.into(), tracking: 0.into(), timestamp }
     }
 

@@ -1,9 +1,11 @@
 //! `rialto days`, a companion on every host of a venue. On the leader it ends and starts trading
-//! days and breaks by the calendar; everywhere it archives the days that have ended.
+//! days and breaks by the calendar, and ends a day that has reached its limit. Everywhere it
+//! archives the days that have ended.
 
 mod archiver;
 mod breaks;
 mod keeper;
+mod limit;
 pub(crate) mod scrub;
 mod step;
 mod storage;
@@ -30,6 +32,7 @@ use tracing::{info, warn};
 
 use self::archiver::{Archiver, Seen};
 use self::breaks::MarketHalt;
+use self::limit::DayLimit;
 use self::scrub::DayScrub;
 use self::step::{LastDay, Step};
 use crate::Failure;
@@ -79,8 +82,9 @@ pub(crate) fn run(args: &Args) -> Result<(), Failure> {
         };
         archiver.tell(seen, events.sequence());
         let step = market.next(now);
+        let planned = step.filter(|_| market.calendar.is_some());
         let numbers = [
-            ("calendar_due_s", step.map_or(0, |step| step.due().second())),
+            ("calendar_due_s", planned.map_or(0, |step| step.due().second())),
             ("calendar_break", step.map_or(0, Step::break_code)),
             ("archive_failing_s", archiver.failing_since()),
             ("copies_state", copies[0].load(Ordering::Relaxed)),
@@ -121,6 +125,7 @@ struct Market {
     zone: Zone,
     rules: Rules,
     last: Option<LastDay>,
+    limit: DayLimit,
     halt: MarketHalt,
     /// The times that the engine will give each group at the next start of a day.
     schedules: BTreeMap<u8, [Nanos; 4]>,
@@ -138,6 +143,7 @@ impl Default for Market {
             zone: Zone::UTC,
             rules: Rules::FIRST,
             last: None,
+            limit: DayLimit::default(),
             halt: MarketHalt::default(),
             schedules: BTreeMap::new(),
             days_ended: 0,
@@ -154,8 +160,10 @@ impl Projection for Market {
                 let date = Date::from_number(day.date).expect("the engine takes no other");
                 self.last =
                     Some(LastDay { date, session: day.session, started: time, ended: None });
+                self.limit.learn_start(day, time);
             }
-            Event::DayEnded(_) => {
+            Event::DayEnded(ended) => {
+                self.limit.learn_end(ended, time);
                 self.last = self.last.map(|last| LastDay { ended: Some(time), ..last });
                 self.days_ended += 1;
             }
@@ -166,14 +174,18 @@ impl Projection for Market {
                 }
             },
             Event::TradingAction(action) => self.halt.learn(action, time),
-            Event::VersionActivated(active) => self.rules = Rules::of(active.version),
+            Event::VersionActivated(active) => {
+                self.rules = Rules::of(active.version);
+                self.limit.learn_rules(self.rules, time);
+            }
+            Event::PortDefined(defined) => self.limit.learn_port(defined),
             Event::CalendarSet(set) => {
                 let times = [set.opening_auction, set.open, set.closing_auction, set.close];
                 self.schedules.insert(set.group, times);
             }
             events! {
                 TermStarted TimePassed SystemMessage Refused VenueLimitsSet StateConfirmed
-                CurrencyDefined FirmDefined PortDefined AccountDefined
+                CurrencyDefined FirmDefined AccountDefined
                 BalanceChanged InstrumentDefined FeeSet RiskLimitSet PriceBandSet
                 SharesSplit FeeRemoved ShortSalesSet PortWentUp PortWentDown EntrySwitched
                 AccountAnswered Modified Accepted Rested Executed Canceled Rejected Replaced Reduced
@@ -203,7 +215,9 @@ impl Market {
         let open = self.last.filter(|day| day.ended.is_none() && self.rules.halts_have_causes());
         let breaks =
             self.calendar.iter().zip(open).flat_map(|(it, day)| it.breaks_of(day.date, &self.zone));
-        let steps = self.next_of_days(now).into_iter().chain(self.halt.next(breaks, now));
+        let of_limit = self.limit.next(&self.zone, self.calendar.is_some());
+        let steps =
+            self.next_of_days(now).into_iter().chain(of_limit).chain(self.halt.next(breaks, now));
         steps.min_by_key(|step| step.due())
     }
 
@@ -252,10 +266,19 @@ impl Market {
                 info!("the calendar has ended the break");
             }
             Step::End(_) => {
-                let calendar = self.calendar.as_ref().expect("it has planned the day");
-                let is_break = calendar.days_of(last.date, &self.zone).any(|day| day.end > now);
+                let mut days =
+                    self.calendar.iter().flat_map(|it| it.days_of(last.date, &self.zone));
+                let is_break = days.any(|day| day.end > now);
                 clerk.end_day(is_break && self.rules.sessions_continue())?;
-                info!(session = %last.session, "the calendar has ended the day");
+                if self.calendar.is_some() {
+                    info!(session = %last.session, "the calendar has ended the day");
+                } else {
+                    info!(session = %last.session, "the day has ended at its third midnight");
+                }
+            }
+            Step::StartAfterLimit(due) => {
+                let session = clerk.start_day(self.zone.today(now), &self.zone, due, now)?;
+                info!(%session, "the next day has started");
             }
             Step::Start(day) => {
                 let calendar = self.calendar.as_ref().expect("it has planned the day");

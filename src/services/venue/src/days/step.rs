@@ -21,6 +21,8 @@ pub(super) enum Step {
     End(Nanos),
     /// Starts this day.
     Start(TradingDay),
+    /// Starts the day after one that has reached its limit at this time, without a calendar.
+    StartAfterLimit(Nanos),
     /// Begins a break at this time.
     Halt(Nanos),
     /// Ends the break at this time.
@@ -31,7 +33,7 @@ impl Step {
     /// The value of the counter `health.calendar_break`.
     pub(super) const fn break_code(self) -> u64 {
         match self {
-            Self::End(_) | Self::Start(_) => 0,
+            Self::End(_) | Self::Start(_) | Self::StartAfterLimit(_) => 0,
             Self::Halt(_) => 1,
             Self::Resume(_) => 2,
         }
@@ -40,6 +42,7 @@ impl Step {
     pub(super) const fn due(self) -> Nanos {
         match self {
             Self::End(at)
+            | Self::StartAfterLimit(at)
             | Self::Halt(at)
             | Self::Resume(at)
             | Self::Start(TradingDay { start: at, .. }) => at,
