@@ -5,6 +5,7 @@
 
 use std::collections::{HashMap, VecDeque};
 
+use rialto_protocol::types::RejectReason;
 use rialto_protocol::wire::ouch::{Inbound, Options, Outbound};
 
 /// An order can still be named by this many of its former numbers. There is a limit because a quote
@@ -96,6 +97,12 @@ pub(super) fn lost_name(message: &[u8]) -> Option<Name> {
     match Outbound::parse(message).ok()? {
         Outbound::Replaced(it, options) if it.orig_user_ref_num != it.user_ref_num => {
             Some((channel(options), it.orig_user_ref_num.get()))
+        }
+        // The number stays the name of the carried order that has taken it.
+        Outbound::Rejected(it, _)
+            if it.reason.get() == RejectReason::NumberTakenByCarriedOrder.code() =>
+        {
+            None
         }
         Outbound::Rejected(it, options) => Some((channel(options), it.user_ref_num.get())),
         _ => None,

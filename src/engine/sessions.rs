@@ -29,6 +29,7 @@ impl Engine {
             reserved: [0; 12],
         };
         self.emit(Route::NONE, &started, out);
+        self.learn_feed(start.feed());
         self.registry.drop_parts(PortId::NONE);
         self.conditional.logins.clear();
         for number in 1..=self.manager.ports.len() {

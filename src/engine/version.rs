@@ -31,6 +31,14 @@ impl Engine {
         self.manager.rules.version()
     }
 
+    /// Takes over the decimals that a leader states for its feed. A leader that states none, such
+    /// as a restore, changes nothing.
+    pub(crate) fn learn_feed(&mut self, decimals: Option<u8>) {
+        if decimals.is_some() && self.manager.rules.feed_bounds_prices() {
+            self.manager.set_feed_decimals(decimals);
+        }
+    }
+
     /// Switches to a later version. A command for an earlier or the active version, and any from a
     /// participant, is ignored.
     ///
@@ -58,6 +66,7 @@ impl Engine {
         if rules.stops_persist() && !before.stops_persist() {
             self.fix_stop_limits();
         }
+        self.learn_feed(c.feed());
         for number in 1..=self.manager.instruments.len() {
             self.start_band(InstrumentId(u16::try_from(number).expect("ids are u16")));
             let row = self.manager.instruments.get(number).expect("numbers are dense");

@@ -61,6 +61,7 @@ pub(crate) struct PeriodicWork {
     key_ring: Option<KeyRing>,
     /// Watches how full the disk is.
     disk: DiskGuard,
+    feed_decimals: Option<u8>,
     /// Logs the position of an observer; `None` for other nodes.
     observing: Option<Observing>,
 
@@ -122,6 +123,7 @@ impl PeriodicWork {
             exchange,
             key_ring,
             disk: DiskGuard::new(config.logs(), engine.refuses_orders()),
+            feed_decimals: crate::startup::boot::feed_decimals(config),
             observing: config.service().is_none().then(|| Observing::new(directory.clone())),
             health,
             journal,
@@ -234,7 +236,7 @@ impl PeriodicWork {
             && let Some((request, responder)) = self.requests.take()
         {
             info!(?request, "operator's request");
-            responder.send(alone::carry_out(&request, proposals));
+            responder.send(alone::carry_out(&request, self.feed_decimals, proposals));
         }
     }
 

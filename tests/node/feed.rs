@@ -223,7 +223,7 @@ fn a_silent_feed_sends_heartbeats_and_an_ended_day_its_end_of_session() {
 }
 
 #[test]
-fn a_price_that_is_too_high_for_the_feed_is_counted_and_warned_of() {
+fn a_price_that_is_too_high_for_the_feed_is_rejected() {
     let site = Site::new(&Setup::default());
     let high = "price_decimals = 2\nreference_price = \"420000.00\"";
     site.change_market("reference_price = \"7.15\"", high);
@@ -233,7 +233,9 @@ fn a_price_that_is_too_high_for_the_feed_is_counted_and_warned_of() {
 
     let node = Node::start_at(site);
     let bids = ["buy 1 INITECH 429496.72", "buy 1 INITECH 429496.73"];
-    rialto_site::succeeds(crate::client::command(&node, "ALFA01").args(bids));
-    node.site.await_log("instrument=INITECH price=429496.73 sent=429496.7295 prices=1");
-    assert_eq!(node.stat("market_data.prices_capped"), 1);
+    let answers = crate::client::command(&node, "ALFA01").args(bids).output().unwrap().stdout;
+    let answers = String::from_utf8(answers).unwrap();
+    assert_eq!(answers.matches("accepted").count(), 1, "{answers}");
+    must_say(&answers, &["429496.72", "0x1d InvalidPrice"]);
+    assert_eq!(node.stat("market_data.prices_capped"), 0);
 }

@@ -36,7 +36,7 @@ fn enters_until(alfa: &mut Broker, answer: &str) -> u32 {
         number = alfa.buys(100, "ACME", "24.00");
         let heard = alfa.hears();
         // Rejections have the code for a firm whose entry is disabled.
-        assert!(!heard.starts_with("rejected") || heard.ends_with(" 0x0C"), "{heard}");
+        assert!(!heard.starts_with("rejected") || heard.ends_with(" 0x84"), "{heard}");
         heard.starts_with(answer)
     });
     number

@@ -252,6 +252,9 @@ impl Engine {
         }
         let port = self.manager.ports.get(row.port.0).expect("ports stay");
         row.user_ref_num = port.user_refs.next(row.user_ref_idx);
+        if self.manager.rules.carried_numbers_are_rejected() {
+            self.manager.carried_numbers.take(row.port, row.user_ref_idx, row.user_ref_num);
+        }
         let replace =
             Replace { orig_user_ref_num: UserRefNum::NONE, ..ticket.as_replace(&row, open) };
         let order = successor(&replace, &row, self.instrument_row(id).symbol, self.manager.rules);

@@ -12,8 +12,8 @@
 //!    price (2C); a limit must be in range and on a tick (1D), and within the daily limits (26)
 //! 5. the quantity: in range and in whole lots, but for the odd lot that a split has left (13)
 //! 6. the account: it exists, belongs to the port's firm and is approved, and order entry is
-//!    disabled neither for the port nor for the firm (0C); for a short sale, the account may sell
-//!    short (23)
+//!    disabled neither for the port nor for the firm (0C), nor for all by a full disk (84); for a
+//!    short sale, the account may sell short (23)
 //! 7. the number of open orders of the port and of the firm (0F)
 //! 8. the order's value: it must fit 64 bits (1F)
 //! 9. the limits of `risk`, in the order of its table
@@ -39,7 +39,6 @@ use rialto_protocol::types::{
 };
 use zerocopy::FromZeros;
 
-use super::RECORD_ACCOUNT;
 use super::limits::LimitKey;
 use super::phase::{check_phase, cross_of};
 use super::recent::RecentOrder;
@@ -49,6 +48,7 @@ use super::{
     Account, Asset, BalanceId, FeeMeter, Firm, Instrument, OpenOrder, OrderManager, Port, Rates,
     Trading, Wallet, risk,
 };
+use super::{DISABLED_BY_VENUE, RECORD_ACCOUNT};
 
 /// The rows that an order names, as far as they exist. Several checks need them.
 #[derive(Clone, Copy, Debug)]
@@ -196,7 +196,7 @@ impl OrderManager {
         };
         self.rules.has_conditions()
             && account.is_some_and(|row| row.id.0 == exempt)
-            && (Price(1)..=Price::MAX).contains(&price)
+            && (Price(1)..=instrument.controls.highest_price).contains(&price)
             && price.0.is_multiple_of(instrument.tick_size)
             && instrument.day.allows(price)
     }
@@ -268,7 +268,9 @@ impl OrderManager {
         // 6. The account. Port and firm have room only while their order entry is enabled.
         let has_room = port.room.min(firm.room) != 0 && self.has_fast_path();
         let is_enabled = has_room || (firm.entry_disabled == 0 && !port.entry_disabled);
-        require(is_enabled, RejectReason::FirmNotAuthorized)?;
+        if !is_enabled {
+            return Err(why_disabled(port, firm, self.rules));
+        }
         check_firm_code(order, port)?;
         let owner = named.account.ok_or(RejectReason::FirmNotAuthorized)?;
         let account = self.accounts.get_mut(owner).expect("it was found");
@@ -493,6 +495,18 @@ pub(crate) fn successor(
         trade_now: replace.trade_now,
         self_match,
         ..NewOrder::new_zeroed()
+    }
+}
+
+/// The reason for which a port may enter no orders. Its own or its firm's comes first, because that
+/// stays when the disk has room again.
+#[cold]
+fn why_disabled(port: &Port, firm: &Firm, rules: Rules) -> RejectReason {
+    let is_only_the_disk = firm.entry_disabled == DISABLED_BY_VENUE && !port.entry_disabled;
+    if is_only_the_disk && rules.full_disk_has_a_reason() {
+        RejectReason::DiskFull
+    } else {
+        RejectReason::FirmNotAuthorized
     }
 }
 

@@ -159,9 +159,11 @@ impl OrderManager {
             u32::MAX => Conditions::PROTECTION_BPS,
             collar => collar.min(MARKET_COLLAR),
         };
-        let ticks = self.instruments.get(id.0.into()).expect("it has an order").ticks();
+        let row = self.instruments.get(id.0.into()).expect("it has an order");
+        let ticks = row.ticks();
+        let limit = collar_price(stop, bps, ticks, buys).min(row.controls.highest_price);
         // The highest price need not be on a tick, nor a parked order's stop price on today's.
-        ticks.floor(collar_price(stop, bps, ticks, buys)).max(ticks.first())
+        ticks.floor(limit).max(ticks.first())
     }
 
     /// The limit of a stop-market sale in version 5.

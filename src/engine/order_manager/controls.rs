@@ -23,6 +23,9 @@ pub(crate) struct Controls {
     /// Whether the next session must not begin with continuous trading.
     #[serde(skip)]
     pub(crate) reopens: bool,
+    /// The highest valid price: see `feed_bound`.
+    #[serde(skip, default = "unbounded")]
+    pub(super) highest_price: Price,
     pub(crate) halts: Halts,
     pub(crate) safeguards: Safeguards,
     /// When the present auction is due, before its random delay.
@@ -43,6 +46,10 @@ pub(crate) struct Controls {
     pub(crate) issue: Issue,
 }
 
+const fn unbounded() -> Price {
+    Price::MAX
+}
+
 impl Controls {
     pub(super) fn begin_anew(&mut self) {
         self.date_reference = Price(0);
@@ -54,6 +61,7 @@ impl Controls {
             prints: Prints::after(last_price),
             conditional: 0,
             reopens: false,
+            highest_price: unbounded(),
             auction_due: Nanos::ZERO,
             halts: Halts::default(),
             safeguards: Safeguards::NONE,

@@ -24,6 +24,7 @@ impl OrderManager {
         }
         self.references.start_day(self.rules);
         self.client_order_ids.start_day();
+        self.carried_numbers.start_day();
         self.open_fee_balances();
     }
 

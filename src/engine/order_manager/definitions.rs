@@ -17,6 +17,7 @@ use rialto_protocol::types::{
 use serde::{Deserialize, Serialize};
 
 use super::actions::Actions;
+use super::carried_numbers::CarriedNumbers;
 use super::firm_activity::FirmActivity;
 use super::references::References;
 use super::short_sales::ShortLimits;
@@ -63,6 +64,10 @@ pub struct OrderManager {
     pub(super) actions: Actions,
     /// See [`AccountOpen::is_replay`].
     pub(super) replay_account: AccountId,
+    /// The decimals of the feed's prices, once a leader has stated them.
+    pub(super) feed_decimals: Option<u8>,
+    /// The user reference numbers that today's carried orders have taken.
+    pub(crate) carried_numbers: CarriedNumbers,
     /// The fees.
     pub(crate) fees: Fees,
     /// Accounts by firm and group id.
@@ -278,6 +283,8 @@ impl OrderManager {
             limits: Limits::new(capacity.balances, seed),
             short_limits: ShortLimits::default(),
             replay_account: AccountId::NONE,
+            feed_decimals: None,
+            carried_numbers: CarriedNumbers::default(),
             actions: Actions::new(),
             fees: Fees::default(),
             groups: IdMap::with_capacity(capacity.accounts as usize, seed),
@@ -509,6 +516,7 @@ impl OrderManager {
             controls: Controls { halts, cuts_limit_width, ..Controls::new(reference_price) },
         };
         row.start_day(Phase::Continuous, self.rules);
+        row.bound_by_feed(self.feed_decimals);
         self.instruments.add(name_key(&symbol.0), row)?;
         self.make_room_for_firms();
         Ok(id)

@@ -77,7 +77,8 @@ impl Instrument {
     #[cold]
     #[inline(never)]
     fn check_unusual_limit(&self, price: Price) -> Result<(), RejectReason> {
-        if !(Price(1)..=Price::MAX).contains(&price) || !self.ticks().allows(price) {
+        let is_in_range = (Price(1)..=self.controls.highest_price).contains(&price);
+        if !is_in_range || !self.ticks().allows(price) {
             return Err(RejectReason::InvalidPrice);
         }
         if self.day.allows(price) { Ok(()) } else { Err(RejectReason::FatFinger) }
@@ -149,7 +150,7 @@ impl Instrument {
         let (lowest, highest) = self.day.limits.unwrap_or((Price(1), Price::MAX));
         let short = |price: u64| u32::try_from(price).expect("at most Price::MAX");
         let lowest = short(from.max(lowest).0);
-        let highest = short(last.min(highest).0);
+        let highest = short(last.min(highest).min(self.controls.highest_price).0);
         self.trading.usual = PriceRange { lowest, highest, tick: short(tick) };
     }
 

@@ -124,6 +124,8 @@ impl OrderManager {
             short_limits: _,
             actions: _,
             replay_account,
+            feed_decimals,
+            carried_numbers,
             wallet,
             orders: _,
             recent,
@@ -179,6 +181,10 @@ impl OrderManager {
         }
         if out.format() >= 11 {
             out.put(&(replay_account, &busts.recalled));
+        }
+        if out.format() >= 13 {
+            out.put(feed_decimals);
+            out.put(carried_numbers);
         }
     }
 
@@ -249,6 +255,10 @@ impl OrderManager {
         if input.format() >= 11 {
             self.replay_account = input.take()?;
             consistent(self.busts.recalled.restore(input.take()?), "a price is out of range")?;
+        }
+        if input.format() >= 13 {
+            self.set_feed_decimals(input.take()?);
+            self.carried_numbers = input.take()?;
         }
         Ok(())
     }

@@ -11,6 +11,7 @@
 //! | the port exceeds a message rate | `J` 0x29 or 0x28; the original stays | is used up |
 //! | the original is final: its auction is near | `J` 0x15; the original stays | is used up |
 //! | the client order id was used, or has no room | `J` 0x80, 0x0F; the original stays | is used |
+//! | the exchange's disk is nearly full | `J` 0x84; the original stays | is used up |
 //! | the successor would be refused | `C` of the original, reason `U` | stays unused |
 //! | it asks for no more shares than are executed | the same `C` | stays unused |
 //! | either, with option 0x84 | `J` with the reason; the original stays | is used up |
@@ -162,7 +163,10 @@ impl Engine {
     ) {
         let original = *self.manager.orders.get(handle);
         self.manager.hold_resting(&original, self.books.order(handle).open, released);
-        if replace.keeps_original() && self.manager.rules.replace_may_keep_original() {
+        let asks_to_keep =
+            replace.keeps_original() && self.manager.rules.replace_may_keep_original();
+        // A full disk is no fault of the Replace.
+        if asks_to_keep || reason == RejectReason::DiskFull.code() {
             self.reject_replace(replace, identity, reason, out);
         } else {
             self.cancel_remainder(handle, CancelReason::User, out);

@@ -43,8 +43,8 @@ pub(crate) enum EntryOutcome {
 }
 
 impl Engine {
-    /// Enters an order: accepts or rejects it. An order of an ended session or with a used number
-    /// gets no answer.
+    /// Enters an order: accepts or rejects it. An order of an ended session gets no answer, and
+    /// neither does a retransmission.
     pub(crate) fn new_order(
         &mut self,
         order: &NewOrder,
@@ -54,8 +54,7 @@ impl Engine {
         let Some(port) = self.trading_port(&order.header) else { return };
         // The number is used up even if the order is rejected.
         if !port.user_refs.consume(order.user_ref_idx, order.user_ref_num) {
-            self.counters.duplicate_orders += 1;
-            return;
+            return self.refuse_used_number(order, identity, out);
         }
         if self.manager.guess.instrument.is_none() {
             // Nothing is prefetched for a command that is alone in its frame. The order's index
@@ -93,6 +92,23 @@ impl Engine {
         match self.manager.admit(order, named, self.now, |id| self.books.best_bid(id)) {
             Ok(admitted) => self.accept(order, &admitted, identity, out),
             Err(reason) => self.reject(order, identity, reason, out),
+        }
+    }
+
+    /// An order with a used number is a retransmission, which has had its answer. But the client
+    /// never used a number that a carried order has taken, so such an order is rejected.
+    #[cold]
+    fn refuse_used_number(
+        &mut self,
+        order: &NewOrder,
+        identity: Option<&Identity>,
+        out: &mut dyn EventSink,
+    ) {
+        let carried = &self.manager.carried_numbers;
+        if carried.has(order.header.port, order.user_ref_idx, order.user_ref_num) {
+            self.reject(order, identity, RejectReason::NumberTakenByCarriedOrder.code(), out);
+        } else {
+            self.counters.duplicate_orders += 1;
         }
     }
 

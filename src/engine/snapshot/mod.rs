@@ -29,6 +29,7 @@
 //!   long name of each instrument.
 //! - Since format 11: the instruments that reopen by auction, the account of a replay, and the
 //!   earlier trades that busts have named.
+//! - Since format 13: the decimals of the feed, and the numbers that carried orders have taken.
 //! - Events: the end of the event log; number and position of the last event of each port's and
 //!   firm's stream; the number of the feed's last message.
 //! - Timers: calendar, phases, grace periods of ports.
@@ -59,7 +60,7 @@ use crate::{Capacity, Day, Engine, IndexSeed, VERSION_MAX};
 
 /// The newest format, which an engine writes under the newest version of its rules. A version that
 /// changes the content of snapshots raises it: see `Rules::snapshot_format`.
-pub const SNAPSHOT_FORMAT: u16 = 12;
+pub const SNAPSHOT_FORMAT: u16 = 13;
 
 /// The oldest format that can be read.
 const SNAPSHOT_FORMAT_MIN: u16 = 7;

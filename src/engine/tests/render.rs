@@ -159,6 +159,8 @@ pub(super) fn reject_reason(code: u16) -> String {
         R::MarketOrderNotAllowed,
         R::InvalidSelfMatch,
         R::ClientOrderIdUsed,
+        R::NumberTakenByCarriedOrder,
+        R::DiskFull,
     ];
     let reason = known.iter().find(|reason| reason.code() == code);
     reason.map_or(format!("{code:#04x}"), |reason| format!("{reason:?}"))

@@ -80,16 +80,15 @@ impl<'a> Speaker<'a> {
             ["term", term, ref options @ ..] => {
                 let header = CommandHeader::internal::<TermStart>(Nanos::ZERO);
                 let term = term.parse().unwrap();
-                self.world.apply(
-                    &TermStart {
-                        header,
-                        term,
-                        node: 1,
-                        term_grace_ms: 10_000,
-                        ..FromZeros::new_zeroed()
-                    }
-                    .with_reopening_ms(option(options, "reopening_ms").unwrap_or(0)),
-                )
+                let start = TermStart {
+                    header,
+                    term,
+                    node: 1,
+                    term_grace_ms: 10_000,
+                    ..FromZeros::new_zeroed()
+                }
+                .with_reopening_ms(option(options, "reopening_ms").unwrap_or(0));
+                self.world.apply(&start.with_feed(option(options, "feed_decimals")))
             }
             ["nearly", "full", name] => self.nearly_fill(name),
             ["away", time] => {

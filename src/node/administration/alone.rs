@@ -9,7 +9,11 @@ use rialto_runtime::ring::Producer;
 use crate::startup::boot::activation;
 
 /// Carries out a request. Returns a message about what happens now, or why the request is refused.
-pub(crate) fn carry_out(request: &Request, proposals: &mut Producer) -> Reply {
+pub(crate) fn carry_out(
+    request: &Request,
+    feed_decimals: Option<u8>,
+    proposals: &mut Producer,
+) -> Reply {
     let busy = |_| Refusal::other("the node is busy with earlier requests: try again");
     if let Request::Limits(capacity, segment_bytes) = *request {
         proposals.push(capacity.limits(segment_bytes).lines()).map_err(busy)?;
@@ -25,7 +29,7 @@ pub(crate) fn carry_out(request: &Request, proposals: &mut Producer) -> Reply {
             "this program knows versions 1 to {VERSION_MAX} of the rules"
         )));
     }
-    proposals.push(activation(version).lines()).map_err(busy)?;
+    proposals.push(activation(version).with_feed(feed_decimals).lines()).map_err(busy)?;
     Ok(format!(
         "version {version} of the rules is active from now on, unless a later one already was"
     ))
@@ -47,13 +51,14 @@ mod tests {
             Request::Activate { version: VERSION_MAX + 1 },
             Request::Transfer,
         ] {
-            let refused = carry_out(&request, &mut proposals).unwrap_err();
+            let refused = carry_out(&request, None, &mut proposals).unwrap_err();
             let reason = if request == Request::Transfer { "no cluster" } else { "knows versions" };
             assert!(refused.text.contains(reason), "{refused}");
             assert!(proposed.peek().is_none());
         }
-        carry_out(&Request::Activate { version: VERSION_MAX }, &mut proposals).unwrap();
+        carry_out(&Request::Activate { version: VERSION_MAX }, Some(2), &mut proposals).unwrap();
         let command = Command::parse(proposed.peek().unwrap());
-        assert!(matches!(command, Ok(Command::ActivateVersion(c)) if c.version == VERSION_MAX));
+        let Ok(Command::ActivateVersion(activate)) = command else { panic!("{command:?}") };
+        assert_eq!((activate.version, activate.feed()), (VERSION_MAX, Some(2)));
     }
 }

@@ -27,8 +27,8 @@ use super::replica::Logged;
 use super::{ClusterMember, ConsensusNode, KeptControl, Role, transport};
 use crate::administration::exchange;
 use crate::startup::boot::{
-    Booted, SequencingMode, books_to, check_place, first_commands, first_durability, landmarks,
-    say_opened, set_aside,
+    Booted, SequencingMode, books_to, check_place, feed_decimals, first_commands, first_durability,
+    landmarks, say_opened, set_aside,
 };
 use crate::startup::data_loss::{self, unsynced};
 use crate::startup::days::{day_after_loss, first_day, used_by_now};
@@ -114,7 +114,7 @@ pub(crate) fn boot(
             let market = market()?;
             let day = first_day(&market, now, was.session);
             let market = [exchange::identity_commands(config)?, market].concat();
-            let first = first_commands(&configured, &market, &day);
+            let first = first_commands(&configured, feed_decimals(config), &market, &day);
             rehearse(&configured, seed, &first, now)?;
             // Outside a venue, the market file may have changed, or the secrets may be lost.
             if config.venue().is_none() && Logged::of(&first, &commands) == Logged::Other {
@@ -206,6 +206,7 @@ pub(crate) fn boot(
             after_loss,
             stall_max: stall_max(cluster),
             outage: config.outage(),
+            feed_decimals: feed_decimals(config),
             durability_switch,
         })),
         engine,

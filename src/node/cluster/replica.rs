@@ -82,6 +82,8 @@ pub struct ClusterMember<L: FrameLog = CommandLog, C = KeptControl> {
     pub stall_max: Nanos,
     /// How trading reopens after a time without a leader.
     pub outage: Outage,
+    /// The decimals of the node's feed, if it has one. They bound the prices while it leads.
+    pub feed_decimals: Option<u8>,
     /// Changes the durability between two trading days; `None` = it never changes.
     pub durability_switch: Option<DurabilitySwitch>,
 }
@@ -128,6 +130,7 @@ pub struct Replica<L: FrameLog, C> {
     surveyed_at: Nanos,
     address_check: AddressCheck,
     outage: Outage,
+    feed_decimals: Option<u8>,
 
     intake: Intake,
     pacing: Pacing,
@@ -173,6 +176,7 @@ impl<L: ReplicaLog, C: Control> Replica<L, C> {
             surveyed_at: Nanos::ZERO,
             address_check: member.address_check,
             outage: member.outage,
+            feed_decimals: member.feed_decimals,
             intake: Intake::open(parts.inputs, Arc::clone(&parts.progress)),
             pacing: Pacing::default(),
             alarm: parts.alarm,
@@ -288,6 +292,7 @@ impl<L: ReplicaLog, C: Control> Replica<L, C> {
             node: &mut self.node,
             transport: &mut self.transport,
             intake: &mut self.intake,
+            feed_decimals: self.feed_decimals,
             now,
         };
         if let Some((request, responder)) = new {

@@ -32,6 +32,7 @@ pub(super) struct Context<'a, L: FrameLog, C> {
     pub(super) node: &'a mut Node<L, C>,
     pub(super) transport: &'a mut Box<dyn PeerTransport>,
     pub(super) intake: &'a mut Intake,
+    pub(super) feed_decimals: Option<u8>,
     /// The host that leads: one that this node hears, or its own once it serves.
     pub(super) leader: Option<u32>,
     pub(super) now: Moment,
@@ -64,7 +65,7 @@ impl<L: FrameLog, C: Control> Context<'_, L, C> {
         request: Request,
         responder: Responder,
     ) -> Result<Option<Pending>, AgentError> {
-        let Self { node, transport, intake, leader, now } = self;
+        let Self { node, transport, intake, feed_decimals, leader, now } = self;
         let transport = &mut **transport;
         let now = *now;
         let wait =
@@ -118,7 +119,7 @@ impl<L: FrameLog, C: Control> Context<'_, L, C> {
             }
             Request::Activate { version } => match node.may_activate(now, version) {
                 Ok(()) => {
-                    intake.put_next(activation(version).lines());
+                    intake.put_next(activation(version).with_feed(*feed_decimals).lines());
                     let term = node.term();
                     return wait(Awaited::Activation { version, term, index: None }, responder);
                 }

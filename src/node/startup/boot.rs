@@ -158,7 +158,7 @@ pub(crate) fn boot(config: &Config, start: Start, now: Nanos) -> Result<Booted, 
             let day = first_day(&market, now, known.session);
             day_begins = Some(day.session);
             let market = [exchange::identity_commands(config)?, market].concat();
-            let first = first_commands(&configured, &market, &day);
+            let first = first_commands(&configured, feed_decimals(config), &market, &day);
             rehearse(&configured, seed, &first, now)?;
             (configured, first)
         }
@@ -238,6 +238,7 @@ pub(crate) fn boot(config: &Config, start: Start, now: Nanos) -> Result<Booted, 
         term_grace_ms: TERM_GRACE_MS,
         ..TermStart::new_zeroed()
     }
+    .with_feed(feed_decimals(config))
     .with_reopening_ms(config.outage().reopening_ms(now.since(commands.chain().time)));
     Ok(Booted {
         engine,
@@ -266,8 +267,13 @@ pub(crate) fn boot(config: &Config, start: Start, now: Nanos) -> Result<Booted, 
 
 /// The first commands of a log: its limits, the newest version of the rules, the market and the
 /// first day.
-pub(crate) fn first_commands(limits: &VenueLimits, market: &[Line], day: &DayStart) -> Vec<Line> {
-    let activate = activation(VERSION_MAX);
+pub(crate) fn first_commands(
+    limits: &VenueLimits,
+    feed_decimals: Option<u8>,
+    market: &[Line],
+    day: &DayStart,
+) -> Vec<Line> {
+    let activate = activation(VERSION_MAX).with_feed(feed_decimals);
     [limits.lines(), activate.lines(), market, day.lines()].concat()
 }
 
@@ -286,6 +292,11 @@ pub(crate) fn lowered(mut first: &[Line], version: u32) -> Vec<Line> {
     commands
 }
 
+/// The decimals of the node's feed, which it states in the log when it leads.
+pub(crate) fn feed_decimals(config: &Config) -> Option<u8> {
+    config.service().map(|service| service.feed.price_decimals)
+}
+
 /// The command that activates a version of the rules.
 pub(crate) fn activation(version: u32) -> ActivateVersion {
     let header = CommandHeader::internal::<ActivateVersion>(Nanos::ZERO);
@@ -294,7 +305,7 @@ pub(crate) fn activation(version: u32) -> ActivateVersion {
 
 /// Returns a function that writes the books to `path` when the engine stops.
 pub(crate) fn books_to(path: PathBuf, config: &Config) -> OnClose {
-    let decimals = config.service().map_or(PRICE_DECIMALS, |service| service.feed.price_decimals);
+    let decimals = feed_decimals(config).unwrap_or(PRICE_DECIMALS);
     Box::new(move |engine| {
         if let Err(error) = books::write(engine, decimals, &path) {
             error!(path = %path.display(), %error, "cannot write the order books to their file");

@@ -529,6 +529,8 @@ pub enum RejectReason {
     OrderQuantity = 0x31,
     InvalidSelfMatch = 0x40,
     ClientOrderIdUsed = 0x80,
+    NumberTakenByCarriedOrder = 0x83,
+    DiskFull = 0x84,
 }
 
 impl RejectReason {

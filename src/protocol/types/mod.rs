@@ -11,6 +11,7 @@ mod conditions;
 mod date;
 mod enums;
 pub mod event;
+mod feed_decimals;
 mod frame;
 mod identifiers;
 mod ids;

@@ -3,8 +3,9 @@
 //! meaning.
 
 use super::command::{
-    AccountOpen, AccountUpdate, BustTrade, DayEnd, DayStart, Identity, InstrumentDefine,
-    InstrumentUpdate, PortUp, PriceBand, Replace, Resume, SetPhase, TermStart, Tick,
+    AccountOpen, AccountUpdate, ActivateVersion, BustTrade, DayEnd, DayStart, Identity,
+    InstrumentDefine, InstrumentUpdate, PortUp, PriceBand, Replace, Resume, SetPhase, TermStart,
+    Tick,
 };
 use super::event::{
     Accepted, AccountDefined, BalanceChanged, CancelRejected, Canceled, FirmDefined, Indication,
@@ -169,6 +170,11 @@ reserved! {
         /// If the term ends an outage: for how many milliseconds no resting order trades.
         #[doc(hidden)]
         0..4 pub reopening_ms, #[doc(hidden)] pub with_reopening_ms: u32;
+    }
+    TermStart | ActivateVersion => {
+        /// Whether the leader has a feed, and states its decimals.
+        4..5 pub(super) has_feed, pub(super) having_feed: bool;
+        5..6 pub(super) feed_decimals, pub(super) with_feed_decimals: u8;
     }
     Tick => {
         /// A time in which brokers could not log in. Running grace periods end that much later.

@@ -52,4 +52,6 @@ REJECTED = {
     0x80: "the client order id has been used today",
     0x81: "the last price has already reached the stop price",
     0x82: "invalid expiry, or a day order that has traded cannot become good till canceled",
+    0x83: "an order that was carried into this day has taken the number",
+    0x84: "the exchange takes no new orders, because its disk is nearly full",
 }

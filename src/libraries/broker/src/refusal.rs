@@ -12,7 +12,7 @@ pub struct Reason {
 }
 
 /// All reasons, in the order of their numbers.
-pub const REASONS: [Reason; 33] = [
+pub const REASONS: [Reason; 34] = [
     Reason::new(0x03, "INVALID_DISPLAY", "auction orders cannot be hidden"),
     Reason::new(0x04, "INVALID_MAX_FLOOR", "the display quantity is not valid"),
     Reason::new(
@@ -26,8 +26,7 @@ pub const REASONS: [Reason; 33] = [
     Reason::new(
         0x0C,
         "ACCOUNT_MAY_NOT_TRADE",
-        "the account is not approved for trading, its firm is stopped, or order entry is off: by an \
-         operator, or while the exchange lacks disk space",
+        "the account is not approved for trading, its firm is stopped, or order entry is off",
     ),
     Reason::new(0x0D, "INVALID_MIN_QUANTITY", "the minimum quantity is not valid"),
     Reason::new(
@@ -98,6 +97,11 @@ pub const REASONS: [Reason; 33] = [
         0x82,
         "INVALID_EXPIRY",
         "the expiry is past or too far ahead, or a day order that has traded cannot get one",
+    ),
+    Reason::new(
+        0x84,
+        "EXCHANGE_DISK_FULL",
+        "the exchange takes no new orders or changes, because its disk is nearly full; cancels work",
     ),
 ];
 

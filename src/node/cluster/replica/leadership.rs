@@ -180,7 +180,7 @@ impl<L: ReplicaLog, C: Control> Replica<L, C> {
             term_grace_ms: TERM_GRACE_MS,
             ..TermStart::new_zeroed()
         };
-        start.with_reopening_ms(self.outage.reopening_ms(outage))
+        start.with_feed(self.feed_decimals).with_reopening_ms(self.outage.reopening_ms(outage))
     }
 
     /// Whether the node leads enough voters, or follows an active leader.

@@ -103,6 +103,12 @@ fn is_same(logged: &[Line], own: &[Line]) -> bool {
         // Each start takes today's date and a new session id.
         return true;
     }
+    if let Some(logged) = view_as::<ActivateVersion>(logged)
+        && let Some(own) = view_as::<ActivateVersion>(own)
+    {
+        // Each leader states its own feed.
+        return logged.version == own.version;
+    }
     if let Some(logged) = view_as::<Put>(logged)
         && let Some(own) = view_as::<Put>(own)
     {
@@ -163,7 +169,7 @@ mod tests {
         let mut market: Vec<_> = row.iter().flat_map(Put::lines).copied().collect();
         market.extend(market_file().commands(&key, secrets, now).concat());
         let limits = Capacity::SMALL.limits(MEMORY_SEGMENT_BYTES);
-        first_commands(&limits, &market, &first_day(&market, now, SessionId::BLANK))
+        first_commands(&limits, Some(4), &market, &first_day(&market, now, SessionId::BLANK))
     }
 
     fn commands(mut lines: &[Line]) -> Vec<&[Line]> {

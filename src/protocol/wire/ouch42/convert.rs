@@ -24,7 +24,7 @@ pub struct Stamp {
 }
 
 /// The letters of reject reasons that have their own letter. All other reasons have the letter `O`.
-const REASONS: [(RejectReason, u8); 20] = [
+const REASONS: [(RejectReason, u8); 21] = [
     (RejectReason::InvalidDisplay, b'D'),
     (RejectReason::Halted, b'H'),
     (RejectReason::IsoNotAllowed, b'd'),
@@ -45,6 +45,8 @@ const REASONS: [(RejectReason, u8); 20] = [
     (RejectReason::PostMarket, b'h'),
     (RejectReason::OrderNotional, b'n'),
     (RejectReason::OrderQuantity, b'm'),
+    // An extension: the specification has only letters.
+    (RejectReason::DiskFull, b'!'),
 ];
 
 /// The letter for a reject code of OUCH 5.0.

@@ -272,7 +272,7 @@ fn liquidity_of(liquidity: u8, version: Version) -> Option<char> {
 
 /// Maps an OUCH reject reason to an `OrdRejReason`.
 pub(crate) fn order_reject_reason(number: u16) -> u32 {
-    const REASONS: [(RejectReason, u32); 17] = [
+    const REASONS: [(RejectReason, u32); 18] = [
         (RejectReason::InvalidSymbol, reject::SYMBOL),
         (RejectReason::Halted, reject::CLOSED),
         (RejectReason::PreMarket, reject::CLOSED),
@@ -290,6 +290,7 @@ pub(crate) fn order_reject_reason(number: u16) -> u32 {
         (RejectReason::InvalidMinQuantity, reject::QUANTITY),
         (RejectReason::FirmNotAuthorized, reject::ACCOUNT),
         (RejectReason::MarketOrderNotAllowed, reject::UNSUPPORTED),
+        (RejectReason::DiskFull, reject::EXCHANGE),
     ];
     let known = REASONS.iter().find(|(reason, _)| reason.code() == number);
     known.map_or(reject::OTHER, |(_, reason)| *reason)

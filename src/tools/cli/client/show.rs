@@ -394,6 +394,8 @@ fn reject_reason(code: u16) -> String {
         RejectReason::OrderQuantity,
         RejectReason::InvalidSelfMatch,
         RejectReason::ClientOrderIdUsed,
+        RejectReason::NumberTakenByCarriedOrder,
+        RejectReason::DiskFull,
     ];
     match NAMED.iter().find(|reason| reason.code() == code) {
         Some(reason) => format!("{code:#04x} {reason:?}"),

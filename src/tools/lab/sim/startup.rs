@@ -169,6 +169,7 @@ impl World {
             after_loss: Vec::new(),
             stall_max: Nanos::MAX,
             outage: Outage::default(),
+            feed_decimals: None,
             durability_switch: durability_switch.clone(),
         };
         let no_timer = Alarm::default();

@@ -50,7 +50,7 @@ fn is_true_answer(log: &Log, call: &Call, answer: &Answer) -> bool {
         }),
         (0 | 503 | 504, ..)
         | (401, "TIMESTAMP_OUT_OF_WINDOW", _)
-        | (422, "ACCOUNT_MAY_NOT_TRADE" | "HALTED" | "CLOSED", _) => true,
+        | (422, "ACCOUNT_MAY_NOT_TRADE" | "EXCHANGE_DISK_FULL" | "HALTED" | "CLOSED", _) => true,
         _ => false,
     }
 }
