@@ -1,4 +1,4 @@
-//! The record of how far the copies of the archived days are verified. Hosts remove days by it.
+//! The record of how far the copies of the archived days are verified. No later day is removed.
 //!
 //! The calendar's program verifies the copies. Its port may write no row, so it leaves each new
 //! record in a file, and its node puts that into the log.
@@ -152,7 +152,7 @@ impl State {
             ),
             Self::Hung => (
                 "the storage of archive.copies does not answer",
-                "check its server and the network; days without a verified copy stay meanwhile",
+                "check its server and the network; old days stay meanwhile",
             ),
             Self::Unreadable => (
                 "archive.copies cannot be read",

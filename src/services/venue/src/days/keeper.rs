@@ -1,5 +1,5 @@
-//! Adds the reporter's closing files to their days, and removes the old days whose copies the log
-//! records as verified. It never touches the storage of the copies.
+//! Adds the reporter's closing files to their days, and removes the old days whose copies this
+//! host has just read. Another thread reads them, because their storage may hang.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -13,7 +13,7 @@ use rialto_control_plane::copies::{State, Verified};
 use rialto_control_plane::files::about;
 use rialto_control_plane::registry::Table;
 use rialto_control_plane::{ControlPlane, Events};
-use rialto_event_store::manifest::{CLOSING, Summary, sessions};
+use rialto_event_store::manifest::{CLOSING, sessions};
 use rialto_runtime::sys::atomic_file::replace_by_copy;
 use rialto_runtime::sys::file::{create_directory, sync_directory};
 use rialto_runtime::sys::process::give_way;
@@ -157,18 +157,8 @@ fn due(archive: &Path, dates: usize, awaits_closing: bool) -> io::Result<Vec<Str
 
 /// Stops at the first day that must stay, so that no gap arises.
 fn prune(archive: &Path, task: &Task, findings: &Findings) -> io::Result<()> {
-    let Some(record) = &task.record else { return Ok(()) };
-    let is_recorded = |day: &Path| {
-        let end = if day.join(CLOSING).exists() { record.closed_event } else { record.last_event };
-        Summary::read(day).is_ok_and(|Summary { events, .. }| {
-            record.first_event <= events.first_sequence && events.last_sequence <= end
-        })
-    };
-    for name in &task.due {
+    for name in task.due.iter().take_while(|name| findings.clears(name)) {
         let day = archive.join(name);
-        if !(findings.cleared.contains(name) || findings.trusts_record() && is_recorded(&day)) {
-            break;
-        }
         create_directory(&archive.join(PASSING))?;
         fs::rename(&day, archive.join(PASSING).join(name))?;
         sync_directory(archive)?;
@@ -181,6 +171,7 @@ fn prune(archive: &Path, task: &Task, findings: &Findings) -> io::Result<()> {
 mod tests {
     use std::os::unix::fs::symlink;
 
+    use rialto_event_store::manifest::Summary;
     use rialto_site::{Scratch, must_say};
 
     use super::*;
@@ -237,13 +228,32 @@ mod tests {
     }
 
     #[test]
-    fn a_host_without_the_storage_removes_only_the_recorded_days() {
+    fn a_host_without_the_storage_removes_no_day_although_its_copy_was_verified() {
         let scratch = Scratch::in_memory();
         let [own, copies] = ["own", "copies"].map(|name| archived(&scratch, name, 5));
-        fs::remove_dir_all(&sessions(&copies).unwrap()[1].1).unwrap();
         let record = Verified { mounted_on: vec![2], ..record(&own, &copies).unwrap() };
         let (left, found) = round(&own, &scratch.join("nowhere"), Some(record));
         must_say(&found, &["is not mounted"]);
-        assert_eq!(left, 3);
+        assert_eq!(left, 4);
+    }
+
+    #[test]
+    fn a_copy_that_was_read_clears_no_day_once_its_storage_hangs_or_is_gone() {
+        let scratch = Scratch::in_memory();
+        let [own, directory] = ["own", "copies"].map(|name| archived(&scratch, name, 5));
+        let due = due(&own, 2, false).unwrap();
+        let task = Task { version: Some(1), record: record(&own, &directory), due };
+        let copies = Copies { directory: &directory, archive: &own, host: 1 };
+        let mut findings = Findings::default();
+        findings.refresh(copies, &task);
+        assert!(findings.clears(&task.due[0]));
+
+        let mut hung = findings.clone();
+        hung.state = Some(Trouble::at(State::Hung, &directory));
+        prune(&own, &task, &hung).unwrap();
+        fs::remove_dir_all(&directory).unwrap();
+        findings.refresh(copies, &task);
+        prune(&own, &task, &findings).unwrap();
+        assert_eq!(sessions(&own).unwrap().len(), 4);
     }
 }

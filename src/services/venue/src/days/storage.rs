@@ -37,9 +37,7 @@ pub(super) struct Findings {
     /// The version of the record in the log, and that record with what was verified since.
     pub(super) verified: (Option<u64>, Option<Verified>),
     /// The due days whose copies were read once more.
-    pub(super) cleared: Vec<String>,
-    /// Whether the storage lacked something when it could last be read.
-    doubts: bool,
+    cleared: Vec<String>,
 }
 
 impl Findings {
@@ -48,9 +46,9 @@ impl Findings {
         matches!(state, Some(State::Unmounted | State::Hung | State::Unreadable))
     }
 
-    /// Whether the host goes by the record alone.
-    pub(super) fn trusts_record(&self) -> bool {
-        self.is_out_of_sight() && !self.doubts
+    /// Whether the host may remove a day: it has read the copy, and can still read the storage.
+    pub(super) fn clears(&self, day: &String) -> bool {
+        self.cleared.contains(day) && !self.is_out_of_sight()
     }
 
     pub(super) fn refresh(&mut self, copies: Copies<'_>, task: &Task) {
@@ -60,16 +58,14 @@ impl Findings {
         self.cleared.retain(|day| task.due.contains(day));
         let found = self.verify(copies, task).err();
         let sound = if copies.is_mounted() { State::Sound } else { State::Local };
-        let doubts = found.is_some();
         self.state = Some(found.unwrap_or_else(|| Trouble::at(sound, copies.directory)));
-        if !self.is_out_of_sight() {
-            self.doubts = doubts;
-        }
     }
 
     fn verify(&mut self, copies: Copies<'_>, task: &Task) -> Result<(), Trouble> {
-        copies.check_history()?;
-        copies.recognize(self.verified.1.as_ref())?;
+        let recognized =
+            copies.check_history().and_then(|()| copies.recognize(self.verified.1.as_ref()));
+        // The storage may return with other contents, so its copies must be read again.
+        recognized.inspect_err(|_| self.cleared.clear())?;
         let mut extended = self.verified.1.clone();
         let newer = copies.verify(&mut extended);
         if extended != self.verified.1 {

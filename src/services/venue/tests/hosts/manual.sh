@@ -112,14 +112,14 @@ typed "backup .* --days"
 says "in order; the days up to 2611230001" rialto doctor
 setpriv --reuid 64998 --regid rialto --clear-groups rialto archive verify /mnt/backups/days
 
-# Another tool fills the empty mount point. Only the day that was recorded with its closing leaves.
+# Another tool fills the empty mount point. No day leaves, not even one that was recorded.
 umount --lazy /mnt/backups
 for date in 11-24 11-25 11-26 11-27; do day 2026-$date; done
 says "is not mounted" daily refused
 cp -a /var/lib/rialto/archive /mnt/backups/days
 day 2026-11-30 "sell 20 ACME 24.50"
 says "is not mounted; the days up to 2611230001" rialto doctor
-says "from 2611230001" archive
+says "from 2611200001" archive
 
 # Every access to a file system whose server never answers waits.
 python3 -c 'import ctypes, os, signal
@@ -130,7 +130,7 @@ server=$!
 says "silent /mnt/backups" cat /proc/mounts
 day 2026-12-01
 says "does not answer" rialto doctor
-says "from 2611230001" archive
+says "from 2611200001" archive
 kill $server
 umount --lazy /mnt/backups
 
