@@ -3,7 +3,7 @@
 use std::fmt::Write as _;
 use std::fs;
 
-use rialto_site::{Random, must_say, prints};
+use rialto_site::{Random, fails, must_say, prints};
 use serde_json::{Value, json};
 
 use crate::replay::{MESSAGES, Place, summary};
@@ -149,14 +149,20 @@ fn with_a_whole_book_another_future_changes_nothing_that_a_strategy_has_seen() {
 }
 
 #[test]
-fn without_a_snapshot_the_summary_warns_of_look_ahead_also_after_a_later_start() {
+fn without_a_snapshot_lockstep_shows_inferred_orders_only_on_request() {
     let record = [HEADER, &at(0, "A,B,10.00,5,9"), &at(500, "C,A,10.02,70,2")].concat();
     for options in ["", "--from 10:00:00.1"] {
-        let (_, result) = run(&record, options, "", "pass");
+        let refused = fails(&mut lockstep(&with(&record), options, &["true"]));
+        must_say(&refused, &["the future", "snapshot", "--allow-look-ahead"]);
+        let (_, result) = run(&record, &format!("{options} --allow-look-ahead"), "", "pass");
         let mending = &result["mended"]["earlier_orders"];
         assert_eq!(mending["favours"], "user");
         must_say(mending["remedy"].as_str().unwrap(), &["snapshot"]);
     }
+    // No inferred order is left at this start.
+    let longer = record.clone() + &at(900, "A,B,10.00,5,10");
+    let (offers, _) = run(&longer, "--from 10:00:00.6", "print(book.ask)", "pass");
+    assert_eq!(offers, ["None"]);
     let said = prints(&mut with(&record).command("replay", &[MESSAGES, "--speed", "max"]));
     must_say(&said, &["look-ahead in your favour", "snapshot"]);
 }

@@ -75,10 +75,7 @@ impl Summary {
                 json!({"count": count, "first": cursor.record.describe(first), "favours": favours});
         }
         if out.repairs.0.contains_key(&Repair::Earlier) {
-            let remedy = match cursor.record.format {
-                Format::Lobster => "name LOBSTER's orderbook file of the same levels too",
-                _ => "use a record that begins with a snapshot or with the day, and --from",
-            };
+            let remedy = look_ahead_remedy(cursor.record.format);
             let _infallible = writeln!(
                 summary.text,
                 "look-ahead in your favour: of the older orders, the book shows just those that \
@@ -164,6 +161,14 @@ impl Summary {
             ("passed".to_owned(), (!self.has_failed).into()),
         ]);
         self.json["verified"] = json.into();
+    }
+}
+
+/// How to get a record whose earlier orders need not be inferred.
+pub(crate) const fn look_ahead_remedy(format: Format) -> &'static str {
+    match format {
+        Format::Lobster => "name LOBSTER's orderbook file of the same levels too",
+        _ => "use a record that begins with a snapshot or with the day, and --from",
     }
 }
 

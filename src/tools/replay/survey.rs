@@ -37,6 +37,8 @@ pub(crate) struct Survey {
 pub(crate) struct BookSurvey {
     /// Orders that are never added, by id, with all the shares that the record takes from them.
     pub(crate) earlier: BTreeMap<u64, Terms>,
+    /// Whether the record takes shares from such an order after the replay's start.
+    pub(crate) has_look_ahead: bool,
     /// The greatest common divisors of all prices, and of displayed ones below and from a dollar.
     divisor: u32,
     displayed: [u32; 2],
@@ -170,6 +172,7 @@ impl BookSurvey {
                     let Some((side, price)) = was.filter(|_| !self.is_whole) else { return };
                     let terms = self.earlier.entry(id).or_insert(Terms { side, price, shares: 0 });
                     terms.shares = terms.shares.saturating_add(shares);
+                    self.has_look_ahead |= !is_before_start;
                     self.note_displayed(price);
                     price
                 };

@@ -31,7 +31,7 @@ use crate::cursor::Cursor;
 use crate::error::{Error, Result};
 use crate::market::of_record;
 use crate::progress::Progress;
-use crate::summary::Summary;
+use crate::summary::{Summary, look_ahead_remedy};
 use crate::units::{DAY, SECOND, clock, exact_clock, fixed};
 
 /// ITCH's timestamp has 48 bits.
@@ -73,6 +73,10 @@ pub(crate) struct Options {
     /// Plot its profit and position in this SVG file.
     #[arg(long, value_name = "FILE", requires = "lockstep")]
     plot: Option<PathBuf>,
+    /// Play a record that lacks the orders from before its start, although the program then sees
+    /// the future: those orders are inferred from their later fills and cancels.
+    #[arg(long, requires = "lockstep")]
+    allow_look_ahead: bool,
     /// End the run if the program thinks for this long at a time.
     #[arg(long, value_name = "SECONDS", default_value_t = 60, requires = "lockstep")]
     #[arg(value_parser = clap::value_parser!(u32).range(1..))]
@@ -106,6 +110,14 @@ pub(crate) fn run(
 ) -> Result<Summary> {
     if cursor.survey.last.max(cursor.span.0) > RECORD_MAX {
         return Err("lockstep plays at most three days; add --to 72:00".to_owned().into());
+    }
+    if !options.allow_look_ahead && cursor.survey.books.iter().any(|book| book.has_look_ahead) {
+        let remedy = look_ahead_remedy(cursor.record.format);
+        return Err(format!(
+            "the record lacks the orders that rest at its start, and inferring them from later \
+             messages would show the program the future: {remedy}, or add --allow-look-ahead"
+        )
+        .into());
     }
     let identity = |path: &PathBuf| fs::metadata(path).ok().map(|it| (it.dev(), it.ino()));
     let inputs = files.iter().cloned().chain(options.program.iter().map(PathBuf::from));
