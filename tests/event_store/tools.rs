@@ -397,14 +397,13 @@ fn a_path_without_a_log_or_with_the_wrong_one_is_named() {
 }
 
 #[test]
-fn an_empty_log_has_no_records_to_print() {
+fn an_empty_log_has_no_records_to_print_or_to_check() {
     let scratch = Scratch::new();
     drop(super::open(&scratch.0).unwrap());
-    for tool in ["dump", "export", "replay"] {
+    for tool in ["dump", "export", "replay", "verify"] {
         fails(&[tool], &scratch.0, 1, "this log has no records yet");
     }
-    let (status, said, _) = log(&["diff", scratch.0.to_str().unwrap()], &scratch.0);
-    assert_eq!((status, &*said), (Some(0), "equal: 0 frames, 0 records, up to position 64\n"));
+    fails(&["diff", scratch.0.to_str().unwrap()], &scratch.0, 2, "this log has no records yet");
 }
 
 #[test]

@@ -33,9 +33,13 @@ fn twenty_monitors_at_once_all_get_an_answer_and_swallow_no_transfer() {
 
 #[test]
 fn a_status_that_the_node_does_not_answer_fails() {
-    let cluster = Cluster::start(Logs::InMemory);
+    let mut cluster = Cluster::start(Logs::InMemory);
     cluster.nodes[1].suspend();
     cluster.asks(1, &["status"]).must_fail_with("the state of the other hosts is unknown");
     cluster.nodes[1].signal("CONT");
     cluster.asks(1, &["status"]).must_succeed();
+    cluster.nodes[1].kill9();
+    for words in [&["status"][..], &["status", "--json"]] {
+        cluster.asks(1, words).must_fail_with("this host's node is not running");
+    }
 }

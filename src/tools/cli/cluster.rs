@@ -258,12 +258,13 @@ fn status(config: &Config, as_json: bool) -> Result<(), CliError> {
     let peers = file.is_running().then(|| peers(config));
     let peers = peers.filter(|peers| peers.is_ok() || file.is_running());
     let (is_running, peers) = (peers.is_some(), peers.unwrap_or(Ok(Vec::new())));
+    let running = if is_running { Ok(()) } else { Err(CliError::NotRunning) };
     if as_json {
         counters.insert("running".to_owned(), json!(is_running));
         counters.insert("troubles".to_owned(), json!(own_troubles(&file)));
         counters.insert("peers".to_owned(), json!(peers.as_deref().unwrap_or_default()));
         println!("{}", Value::Object(counters));
-        return peers.map(drop);
+        return peers.and(running);
     }
     if !is_running {
         println!("the node is not running; these are its last values");
@@ -313,7 +314,7 @@ fn status(config: &Config, as_json: bool) -> Result<(), CliError> {
     for peer in &peers? {
         println!("{}", peer_text(peer, &own));
     }
-    Ok(())
+    running
 }
 
 /// The state of the other hosts, as the node on this machine sees it.

@@ -32,6 +32,9 @@ pub enum CliError {
         /// The package that builds it.
         package: &'static str,
     },
+    /// The node whose state was asked for is stopped.
+    #[error("this host's node is not running: start it, or ask on another host")]
+    NotRunning,
     /// The node is not part of a cluster.
     #[error("{}: the counters here are of a node that is in no cluster", directory.display())]
     NoCluster {

@@ -89,7 +89,10 @@ pub enum ArchiveError {
         what: String,
     },
     /// The directory has no archive.
-    #[error("{}: no archive here: neither manifest.json nor directories with one", path.display())]
+    #[error(
+        "{}: no archive here: neither manifest.json nor directories with one. No day has been \
+         archived yet, the storage is not mounted, or the path is wrong", path.display()
+    )]
     NoArchive {
         /// Path of the directory.
         path: PathBuf,

@@ -239,14 +239,8 @@ pub fn archives(directory: &Path) -> Result<Vec<PathBuf>, ArchiveError> {
 /// between them. The oldest may have been moved elsewhere.
 ///
 /// # Errors
-/// Those of [`verify`], and [`ArchiveError::Gap`].
+/// Those of [`verify`] and [`archives`], and [`ArchiveError::Gap`].
 pub fn verify_all(directory: &Path, mut say: impl FnMut(&Verified)) -> Result<(), ArchiveError> {
-    let is_open_day = |path: &PathBuf| path.ends_with(crate::eod::OPEN);
-    let has_files =
-        std::fs::read_dir(directory).into_iter().flatten().flatten().any(|it| it.path().is_file());
-    if !has_files && crate::eod::entries(directory)?.iter().all(is_open_day) {
-        return Ok(());
-    }
     let mut paths = BTreeSet::from_iter(archives(directory)?);
     // Only an unfinished day, whose name begins with a dot, may lack its manifest.
     paths.extend(crate::eod::entries(directory)?.into_iter().filter(|path| is_session(path)));

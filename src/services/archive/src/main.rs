@@ -47,7 +47,8 @@ enum Command {
     #[command(after_help = "Examples:\n  \
         rialto archive verify /srv/archive\n  \
         rialto archive verify /srv/archive/2611230001\n\n\
-        Needs no log. With exit status 1 the output names the damage, or a missing day.")]
+        Needs no log. With exit status 1 the output names the damage or a missing day, or says \
+        that there is no day.")]
     Verify {
         /// An archive, or the directory of the archives.
         dir: PathBuf,
@@ -114,15 +115,7 @@ fn run(command: &Command) -> Result<(), ArchiveError> {
             Ok(())
         }
         Command::Verify { dir } => {
-            let mut days = 0;
-            verify_all(dir, |day| {
-                days += 1;
-                say(format_args!("verified: {}", describe(day)));
-            })?;
-            if days == 0 {
-                say(format_args!("no day is archived yet"));
-            }
-            Ok(())
+            verify_all(dir, |day| say(format_args!("verified: {}", describe(day))))
         }
     }
 }

@@ -13,6 +13,7 @@ use rialto_runtime::sys::file::boot_id;
 use rialto_runtime::sys::log_positions::committed_in_this_boot;
 use serde_json::{Value, json};
 
+use super::LogError;
 use super::walk::no_log;
 use crate::CliError;
 
@@ -37,10 +38,10 @@ pub(super) struct InfoArgs {
 /// Arguments of `rialto log verify`.
 #[derive(Debug, clap::Args)]
 #[command(after_help = "Example:\n  rialto log verify /var/lib/rialto/commands\n\n\
-    Exit status 1 means that the log is damaged; an unfinished write at its end is not damage. A \
-    command log that lost its end looks complete: only the node's control file (--control) shows \
-    the loss. If the node is running, only committed frames are read; a stopped node cannot start \
-    in the meantime.")]
+    Exit status 1 means that the log is damaged or empty; an unfinished write at its end is not \
+    damage. A command log that lost its end looks complete: only the node's control file \
+    (--control) shows the loss. If the node is running, only committed frames are read; a stopped \
+    node cannot start in the meantime.")]
 pub(super) struct VerifyArgs {
     /// The log's directory, which contains its segments.
     directory: PathBuf,
@@ -68,6 +69,9 @@ pub(super) fn verify(args: &VerifyArgs) -> Result<(), CliError> {
     let survey = survey(&args.directory, past)?;
     if let Some(damage) = survey.damage {
         return Err(damage.into());
+    }
+    if survey.frames == 0 && only_in_journal(&survey).is_none() {
+        return Err(LogError::Empty(args.directory.clone()).into());
     }
     let Survey { frames, records, .. } = survey;
     let mut out = io::stdout().lock();

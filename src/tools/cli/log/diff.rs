@@ -16,7 +16,7 @@ use crate::CliError;
 #[derive(Debug, clap::Args)]
 #[command(after_help = "Example:\n  rialto log diff /var/lib/rialto/commands /backup/commands\n\n\
     Exit status 0: the logs are equal; 1: they differ, or one is the beginning of the other; 2: an \
-    error. Compares committed frames byte for byte, headers included.")]
+    error, or both are empty. Compares committed frames byte for byte, headers included.")]
 pub(super) struct Args {
     /// The directory of the first log.
     first: PathBuf,
@@ -75,6 +75,7 @@ fn compare(args: &Args) -> Result<Verdict, CliError> {
     loop {
         let (one, other) = match (first.next()?, second.next()?) {
             (Some(one), Some(other)) => (one, other),
+            (None, None) if frames == 0 => return Err(LogError::Empty(args.first.clone()).into()),
             (None, None) => {
                 return Ok(Verdict::Same { frames, records: first.records(), end });
             }

@@ -200,6 +200,9 @@ impl Run {
         let site = &self.shared.site;
         let last = numbered(&site.directory.join("backups")).pop_last().ok_or("no backup")?;
         site.rialto(1, &format!("backup backups/{last} --verify --keys backup.keys"))?;
+        if numbered(&site.directory.join(COPIES)).is_empty() {
+            return Ok(());
+        }
         site.rialto(1, &format!("archive verify {COPIES}")).map(drop)
     }
 }

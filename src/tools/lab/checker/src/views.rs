@@ -70,6 +70,10 @@ fn read_archive(shared: &Shared, host: u32, views: &mut Views) -> Result<(), Fai
     for day in fs::read_dir(shared.site.data(host).join("archive"))? {
         views.archived.insert(day?.file_name().to_string_lossy().into_owned());
     }
+    // A short run may end before its first day does.
+    if numbered(&shared.site.data(host).join("archive")).is_empty() {
+        return Ok(());
+    }
     shared.site.rialto(host, &format!("archive verify {ARCHIVE}")).map(drop)
 }
 
