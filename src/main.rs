@@ -112,6 +112,10 @@ fn main() -> ExitCode {
     }
     let arguments = cli::manual::try_parse::<Arguments>(|| help::grouped(Arguments::command()));
     let arguments = arguments.unwrap_or_else(|error| error.exit());
+    // The host's settings and the manual pages are for all users.
+    if !matches!(arguments.command, Command::Hw(_) | Command::Manual(_)) {
+        rialto_runtime::sys::process::keep_files_private();
+    }
     // The log is written by a thread of its own, so that a stage never waits for a terminal or a
     // pipe. Lines that do not fit into its queue, which every start initialises, are dropped.
     let queue = tracing_appender::non_blocking::NonBlockingBuilder::default();

@@ -13,6 +13,7 @@ use rialto_protocol::types::event::{Event, EventHeader};
 use rialto_protocol::types::{Nanos, SessionId};
 use rialto_protocol::wire::itch::Header;
 use rialto_protocol::wire::mold::{PacketBuilder, end_of_session};
+use rialto_runtime::sys::file::sync_output;
 use zerocopy::FromBytes as _;
 
 use crate::messages::Messages;
@@ -130,9 +131,10 @@ impl FeedFile {
         let finish = || {
             capture.map_or(Ok(()), |mut capture| capture.close(&mut out))?;
             match out.into_inner()? {
-                Sink::Plain(file) => file.sync_all(),
-                Sink::Gzip(encoder) => encoder.finish()?.sync_all(),
+                Sink::Plain(file) => drop(file),
+                Sink::Gzip(encoder) => drop(encoder.finish()?),
             }
+            sync_output(&path)
         };
         finish().map(|()| messages).map_err(named(&path))
     }

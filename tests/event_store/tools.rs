@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::io::{BufRead as _, BufReader};
-use std::os::unix::fs::FileExt as _;
+use std::os::unix::fs::{FileExt as _, MetadataExt as _};
 use std::path::Path;
 use std::process::{Command, Stdio};
 
@@ -185,7 +185,10 @@ fn a_csv_file_has_one_kind_of_record_and_a_directory_has_one_file_for_each() {
     assert_eq!(fs::read_to_string(out.join("Executed.csv")).unwrap(), table);
     let mut rows = 0;
     for file in fs::read_dir(&out).unwrap() {
-        rows += fs::read_to_string(file.unwrap().path()).unwrap().lines().count() - 1;
+        let path = file.unwrap().path();
+        assert_eq!(path.extension().unwrap(), "csv");
+        assert_eq!(path.metadata().unwrap().mode() & 0o027, 0, "other users can read it");
+        rows += fs::read_to_string(path).unwrap().lines().count() - 1;
     }
     assert_eq!(rows, export(&events, &[]).len());
     // Existing files are never overwritten.

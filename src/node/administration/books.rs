@@ -11,11 +11,13 @@ use rialto_engine::matching::BookSide;
 use rialto_engine::order_manager::Instrument;
 use rialto_protocol::types::{BookDumpHeader, BookDumpOrder, Price, Rules, write_book_dump};
 use rialto_protocol::wire::itch::Listing;
+use rialto_runtime::sys::file::sync_output;
 
 /// Writes all books as of the feed's last message, as the feed shows them with prices of
 /// `feed_decimals` decimals.
 pub(crate) fn write(engine: &Engine, feed_decimals: u8, path: &Path) -> io::Result<()> {
-    fs::write(path, text(engine, feed_decimals).map_err(io::Error::other)?)
+    fs::write(path, text(engine, feed_decimals).map_err(io::Error::other)?)?;
+    sync_output(path)
 }
 
 fn text(engine: &Engine, feed_decimals: u8) -> Result<String, fmt::Error> {

@@ -13,6 +13,8 @@ use super::file::sync_name;
 
 /// The mode of a file that only its owner can read and write.
 pub const OWNER_ONLY: u32 = 0o600;
+/// The mode of a file with orders or accounts: its group can read it, and other users cannot.
+pub const PRIVATE: u32 = 0o640;
 /// The mode of a file that only the umask restricts, as with [`File::create`].
 pub const UNRESTRICTED: u32 = 0o666;
 
@@ -69,20 +71,66 @@ pub fn replace_with(
     mode: u32,
     fill: impl FnOnce(&mut File) -> io::Result<()>,
 ) -> io::Result<()> {
-    let is_new = path.try_exists().is_ok_and(|exists| !exists);
-    let mut file = create(unfinished, mode)?;
-    let renamed =
-        fill(&mut file).and_then(|()| file.sync_all()).and_then(|()| fs::rename(unfinished, path));
-    if renamed.is_err() {
-        let _best_effort = fs::remove_file(unfinished);
-        return renamed;
+    let mut replacement = Replacement::begin(path, unfinished, mode)?;
+    fill(&mut replacement.file)?;
+    replacement.finish()
+}
+
+/// The steps of [`replace_with`], for a program that writes several files at once. If it is dropped
+/// before [`Replacement::finish`], the unfinished file is removed.
+#[derive(Debug)]
+pub struct Replacement {
+    /// The unfinished file.
+    pub file: File,
+    path: PathBuf,
+    unfinished: PathBuf,
+    is_renamed: bool,
+}
+
+impl Replacement {
+    /// Creates `unfinished` with `mode`, less the umask.
+    ///
+    /// # Errors
+    /// An error of the operating system.
+    pub fn begin(path: &Path, unfinished: &Path, mode: u32) -> io::Result<Self> {
+        Ok(Self {
+            file: create(unfinished, mode)?,
+            path: path.to_owned(),
+            unfinished: unfinished.to_owned(),
+            is_renamed: false,
+        })
     }
-    let synced = sync_name(path);
-    if synced.is_err() && is_new {
-        // The name may not survive a crash, so nothing may rely on it.
-        let _best_effort = fs::remove_file(path);
+
+    /// The name that the file gets.
+    #[must_use]
+    pub fn path(&self) -> &Path {
+        &self.path
     }
-    synced
+
+    /// Syncs the file, and gives it its name.
+    ///
+    /// # Errors
+    /// Those of [`replace_with`].
+    pub fn finish(mut self) -> io::Result<()> {
+        let is_new = self.path.try_exists().is_ok_and(|exists| !exists);
+        self.file.sync_all()?;
+        fs::rename(&self.unfinished, &self.path)?;
+        self.is_renamed = true;
+        let synced = sync_name(&self.path);
+        if synced.is_err() && is_new {
+            // The name may not survive a crash, so nothing may rely on it.
+            let _best_effort = fs::remove_file(&self.path);
+        }
+        synced
+    }
+}
+
+impl Drop for Replacement {
+    fn drop(&mut self) {
+        if !self.is_renamed {
+            let _best_effort = fs::remove_file(&self.unfinished);
+        }
+    }
 }
 
 fn create(unfinished: &Path, mode: u32) -> io::Result<File> {

@@ -346,6 +346,20 @@ pub fn sync_name(path: &Path) -> io::Result<()> {
     sync_directory(parent.unwrap_or(Path::new(".")))
 }
 
+/// Makes a file that was written in place durable, with its name. The user chose `path`, so it may
+/// also be a pipe or a device, which needs nothing.
+///
+/// # Errors
+/// An error of the operating system.
+pub fn sync_output(path: &Path) -> io::Result<()> {
+    if !path.metadata()?.is_file() {
+        return Ok(());
+    }
+    let path = path.canonicalize()?;
+    File::open(&path)?.sync_all()?;
+    sync_name(&path)
+}
+
 /// The id of the mount with this file. Before Linux 6.8 a later mount may get the same one.
 ///
 /// # Errors

@@ -19,6 +19,7 @@ use rialto_protocol::types::BookDumpHeader;
 use rialto_protocol::wire::itch::{AddOrder, Message};
 use rialto_protocol::wire::mold;
 use rialto_runtime::agent::StopFlag;
+use rialto_runtime::sys::file::sync_output;
 use serde_json::json;
 
 use self::line::Line;
@@ -292,7 +293,7 @@ impl<W: Write> Subscriber<'_, W> {
             let header = BookDumpHeader { sequence: self.applied, gaps: seen.gaps, complete };
             let mut text = String::new();
             self.books.write(header, &mut text).map_err(io::Error::other)?;
-            fs::write(path, text).map_err(|error| {
+            fs::write(path, text).and_then(|()| sync_output(path)).map_err(|error| {
                 io::Error::new(error.kind(), format!("{}: {error}", path.display()))
             })?;
         }

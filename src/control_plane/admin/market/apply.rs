@@ -13,7 +13,7 @@ use rialto_control_plane::market::{self as host, learn_trades, read_defined};
 use rialto_protocol::types::SessionId;
 use rialto_restart::current_state;
 use rialto_runtime::agent::real_time;
-use rialto_runtime::sys::file::sync_name;
+use rialto_runtime::sys::file::sync_output;
 
 use super::actions::split_warnings;
 use super::calendar;
@@ -73,16 +73,15 @@ pub(super) fn export(args: &ExportArgs) -> Result<(), AdminError> {
         );
     };
     let old = path.with_added_extension("old");
-    let sync = |file| fs::File::open(file)?.sync_all().and_then(|()| sync_name(file));
     let written = match fs::copy(path, &old) {
         Err(error) if error.kind() == ErrorKind::NotFound => {
             write_private(path, market.to_string().as_bytes())
         }
         // In place, which keeps its owner and mode.
         copied => copied
-            .and_then(|_| sync(&old))
+            .and_then(|_| sync_output(&old))
             .and_then(|()| fs::write(path, market.to_string()))
-            .and_then(|()| sync(path))
+            .and_then(|()| sync_output(path))
             .map_err(|it| about(path, &it)),
     };
     written.and_then(|()| host::set_exported(&config, path, &market))?;

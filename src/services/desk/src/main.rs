@@ -7,6 +7,7 @@ use rialto_runtime::logging::{fail, queued_stderr};
 
 fn main() -> ExitCode {
     rialto_manual::on_request::<Arguments>("rialto-desk");
+    rialto_runtime::sys::process::keep_files_private();
     let arguments = rialto_manual::help::parse::<Arguments>();
     if let Err(error) = arguments.log.start(queued_stderr()) {
         fail("rialto", error);

@@ -79,6 +79,7 @@ enum Command {
 
 fn main() -> ExitCode {
     rialto_manual::on_request::<Arguments>("rialto-reporter");
+    rialto_runtime::sys::process::keep_files_private();
     let arguments = rialto_manual::help::parse::<Arguments>();
     rialto_runtime::logging::queued_stderr();
     if let Err(error) = arguments.log.choose() {

@@ -22,6 +22,7 @@ use std::time::Duration;
 use rialto_client::lockstep::{END, Item, OUCH, TIME};
 use rialto_local::market::USER;
 use rialto_protocol::wire::ouch::Inbound;
+use rialto_runtime::sys::file::sync_output;
 
 use self::account::Account;
 use self::exchange::Exchange;
@@ -153,6 +154,9 @@ pub(crate) fn run(
     let Run { cursor, exchange: Exchange { answers, account, .. }, program, .. } = run;
     let mut summary = Summary::of(&cursor, &answers, None);
     account.close(&cursor, options.plot.as_deref(), &mut summary)?;
+    for output in options.fills.iter().chain(&options.plot) {
+        sync_output(output).map_err(|why| Error::in_file(output, why))?;
+    }
     let checksum = format!("{:08x}", program.checksum());
     let _infallible =
         writeln!(summary.text, "{checksum:>11}  checksum of all messages to and from the program");

@@ -12,6 +12,7 @@ use std::io::{self, Read as _, Write as _};
 use std::path::{Path, PathBuf};
 
 use encoding_rs::Encoding;
+use rialto_runtime::sys::file::sync_output;
 
 use self::companies::Import;
 use self::table::{Column, Table};
@@ -149,6 +150,7 @@ fn read(source: impl io::Read) -> io::Result<Vec<u8>> {
 
 fn create(path: &Path, text: &str) -> Result<(), AdminError> {
     let written = File::create_new(path).and_then(|mut file| file.write_all(text.as_bytes()));
+    let written = written.and_then(|()| sync_output(path));
     let path = path.to_owned();
     Ok(written.map_err(|source| rialto_config::ConfigError::Write { path, source })?)
 }

@@ -8,6 +8,7 @@ use std::path::Path;
 use rialto_broker::failure::Failure;
 use rialto_control_plane::registry::api_keys::ApiKey;
 use rialto_runtime::sys::atomic_file::{OWNER_ONLY, rewrite};
+use rialto_runtime::sys::file::sync_output;
 use rialto_text::file;
 
 use crate::auth::keys;
@@ -49,7 +50,7 @@ fn append(path: &Path, entry: &str) -> io::Result<()> {
     }
     let length = file.metadata()?.len();
     file.write_all(added.as_bytes()).or_else(|error| file.set_len(length).and(Err(error)))?;
-    file.sync_all()
+    sync_output(path)
 }
 
 #[cfg(test)]

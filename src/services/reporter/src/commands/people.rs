@@ -7,6 +7,7 @@ use std::os::unix::fs::{MetadataExt as _, OpenOptionsExt as _};
 use std::path::{Path, PathBuf};
 
 use rialto_reports::{Decision, Location, OpenKey, People, ReportError};
+use rialto_runtime::sys::file::sync_output;
 use serde_json::Value as Json;
 
 use super::output::{Format, Output, write_value};
@@ -134,7 +135,7 @@ fn make_key(path: &Path) -> Result<(), ReportError> {
     let file = File::options().write(true).create_new(true).mode(0o600).open(path);
     let written = file.and_then(|mut file| {
         writeln!(file, "{}", key.reveal())?;
-        file.sync_all()
+        sync_output(path)
     });
     let failed = |source| ReportError::Io { action: "write", path: path.to_owned(), source };
     written.map_err(failed)?;

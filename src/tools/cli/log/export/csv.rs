@@ -1,16 +1,20 @@
 //! Writes records as CSV: one table for each kind of record, with its fields as columns.
 
 use std::fmt::Write as _;
-use std::fs::{self, File};
+use std::fs;
 use std::io::{self, BufWriter, Write};
 use std::path::{Path, PathBuf};
 
 use rialto_event_store::LogRecord;
 use rialto_event_store::fields::{Content, Field, Value};
+use rialto_runtime::sys::atomic_file::{PRIVATE, Replacement};
+use rialto_runtime::sys::file::sync_name;
 use rialto_text::csv::{as_text, is_formula};
 
 use super::super::LogError;
 use crate::CliError;
+
+const BUFFER_BYTES: usize = 1 << 16;
 
 /// The tables that are being written.
 pub(super) struct Tables {
@@ -25,6 +29,8 @@ struct Table {
     name: &'static str,
     path: PathBuf,
     out: Box<dyn Write>,
+    /// The file that `out` writes. It gets its name only if the export succeeds.
+    replacement: Option<Replacement>,
 }
 
 impl Tables {
@@ -36,6 +42,7 @@ impl Tables {
     /// Tables as files in `directory`, which must not exist yet.
     pub(super) fn files(directory: &Path) -> Result<Self, CliError> {
         fs::create_dir(directory).map_err(table_error(directory))?;
+        sync_name(directory).map_err(table_error(directory))?;
         Ok(Self { directory: Some(directory.to_owned()), open: Vec::new(), line: String::new() })
     }
 
@@ -53,21 +60,26 @@ impl Tables {
         self.open[at].write(&self.line)
     }
 
-    /// Writes what is still buffered.
+    /// Writes what is still buffered, and makes the files durable.
     pub(super) fn finish(mut self) -> Result<(), CliError> {
-        self.open.iter_mut().try_for_each(|table| table.out.flush().map_err(|e| table.error(e)))
+        for table in &mut self.open {
+            table.out.flush().map_err(|error| table.error(error))?;
+        }
+        for Table { path, replacement, .. } in self.open {
+            replacement.map_or(Ok(()), Replacement::finish).map_err(table_error(&path))?;
+        }
+        Ok(())
     }
 
     fn begin(&mut self, name: &'static str, content: &Content<'_>) -> Result<usize, CliError> {
-        let (path, out): (_, Box<dyn Write>) = match &self.directory {
-            Some(directory) => {
-                let path = directory.join(name).with_extension("csv");
-                let file = File::create_new(&path).map_err(table_error(&path))?;
-                (path, Box::new(BufWriter::with_capacity(1 << 16, file)))
-            }
-            None => (PathBuf::new(), Box::new(BufWriter::with_capacity(1 << 16, io::stdout()))),
+        let table = if let Some(directory) = &self.directory {
+            let path = directory.join(name).with_extension("csv");
+            Table::in_file(name, &path).map_err(table_error(&path))?
+        } else {
+            let out = Box::new(BufWriter::with_capacity(BUFFER_BYTES, io::stdout()));
+            Table { name, path: PathBuf::new(), out, replacement: None }
         };
-        self.open.push(Table { name, path, out });
+        self.open.push(table);
         self.line.clear();
         write_columns(content, &mut self.line);
         let at = self.open.len() - 1;
@@ -77,6 +89,12 @@ impl Tables {
 }
 
 impl Table {
+    fn in_file(name: &'static str, path: &Path) -> io::Result<Self> {
+        let replacement = Replacement::begin(path, &path.with_added_extension("new"), PRIVATE)?;
+        let out = Box::new(BufWriter::with_capacity(BUFFER_BYTES, replacement.file.try_clone()?));
+        Ok(Self { name, path: path.to_owned(), out, replacement: Some(replacement) })
+    }
+
     fn write(&mut self, line: &str) -> Result<(), CliError> {
         self.out.write_all(line.as_bytes()).map_err(|error| self.error(error))
     }
