@@ -222,7 +222,7 @@ end_date() {
     on 1 backup "backup-$1" --days days --keys backup.keys
 }
 
-tax() { "$rialto" report tax --account 1001 --format csv --database "$@" 2>&1; }
+tax() { "$rialto" report tax --partial --account 1001 --format csv --database "$@" 2>&1; }
 
 # lacks_first_date HOST [DAY_OF_DECEMBER]
 lacks_first_date() {
@@ -326,7 +326,7 @@ open-6() {
     # The cost of these shares is in a lot of a firm that the reporter omits.
     order ALFA01 buy 3 GLOBX 113.00
     order BETA01 sell 3 GLOBX 113.00
-    says 336 "$rialto" report tax --account 2001 --database 1/reporter/report.db --from 2027-01-05
+    says 336 "$rialto" report tax --partial --account 2001 --database 1/reporter/report.db --from 2027-01-05
     has_all 2
     stop
     "$rialto" restore backup --drill

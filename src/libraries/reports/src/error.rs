@@ -147,6 +147,22 @@ pub enum ReportError {
         /// The database.
         database: Location,
     },
+    /// An export would lack events of its dates.
+    #[error(
+        "{database}: the export could be incomplete, because {why}. Repeat it later or for earlier \
+         dates, or add --partial for what is there, marked as partial"
+    )]
+    Incomplete {
+        /// The database.
+        database: Location,
+        /// The reason.
+        why: String,
+    },
+    /// A search for alerts has no session to search.
+    #[error(
+        "{0}: has no session of these dates yet, so nothing was searched; see rialto report status"
+    )]
+    NothingToSearch(Location),
     /// The events of an order have a gap.
     #[error(
         "{database}: order {order}: {what}; gaps in all: {gaps}. Nothing was exported; rialto \

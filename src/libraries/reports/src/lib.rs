@@ -50,7 +50,7 @@ pub use location::{Location, LocationError, Server};
 pub use people::{Decision, OpenKey, People, SealError, SealKey, Standing};
 pub use question::{Filter, Question};
 pub use reconcile::{DueDay, Reconciled, due_days, reconcile};
-pub use regulators::{Exported, export_day};
+pub use regulators::{Exported, export_day, export_partial_day};
 pub use reporter::{Progress, Reporter};
 pub use reports::{Past, Reports, Supervision};
 pub use {keeper::Keeper, load::Load, reconcile::Check, reports::DateSums};

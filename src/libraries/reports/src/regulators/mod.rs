@@ -9,20 +9,25 @@ mod events;
 mod line;
 mod rows;
 
-use std::fs::{self, File};
+use std::fs;
 use std::io::Write as _;
-use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::{Path, PathBuf};
 
 use rialto_protocol::types::{Date, Nanos};
-use rialto_runtime::sys::file::{create_directory, sync_name};
+use rialto_runtime::sys::atomic_file::{PRIVATE, Replacement};
+use rialto_runtime::sys::file::create_directory;
 
 use self::events::Events;
 use self::line::{KINDS, Lines};
+use crate::batch::Batch;
 use crate::days::{Day, Days};
 use crate::rows::AmendmentRow;
 use crate::store::Store;
 use crate::{Location, ReportError};
+
+/// The ends of the files' names.
+const WHOLE: &str = "jsonl";
+const PARTIAL: &str = "partial.jsonl";
 
 /// A file of the export.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -33,14 +38,15 @@ pub struct Exported {
     pub events: u64,
 }
 
-/// Writes the files of a trading day into `directory`, which is created. Files of an earlier export
-/// of the day are replaced. With an `archive`, the orders and their executions come from there, and
-/// the database need not have them.
+/// Writes the files of a date into `directory`, which is created. Files of an earlier export of the
+/// date are replaced. With an `archive`, the orders and their executions come from there, and the
+/// database need not have them. The files of a date without trading are empty.
+///
+/// The caller must have found no [incompleteness](crate::Reports::incompleteness).
 ///
 /// # Errors
-/// [`ReportError::NoDay`] if no day of this date has ended in the database,
-/// [`ReportError::BrokenChain`] if the events of an order have a gap, and errors of the
-/// database, the archive and the operating system. Then no file is changed.
+/// [`ReportError::BrokenChain`] if the events of an order have a gap, and errors of the database,
+/// the archive and the operating system. Then no file is changed.
 pub fn export_day(
     database: &Location,
     archive: Option<&Path>,
@@ -50,52 +56,100 @@ pub fn export_day(
     let mut store = Store::open_to_read(database)?;
     let all = Days::read(&mut store)?;
     let days = all.ended_on(date);
-    if days.is_empty() {
-        return Err(ReportError::NoDay { database: database.clone() });
+    let export = Export { archive, date, directory, all: &all, days: &days };
+    let files = export.run(&mut store, WHOLE)?;
+    for file in &files {
+        let _usually_absent = fs::remove_file(file.path.with_extension(PARTIAL));
     }
-    let existed = directory.exists();
-    create_directory(directory).map_err(ReportError::io("create", directory))?;
-    let parts = KINDS.map(|kind| directory.join(format!("{}_{kind}.part", date.number())));
-    let files = write(&mut store, archive, (&all, &days), &parts).inspect_err(|_| {
-        for part in &parts {
-            let _may_be_missing = fs::remove_file(part);
-        }
-        let _may_have_others = (!existed).then(|| fs::remove_dir(directory));
-    })?;
-    // All files are complete before the first gets its name.
-    let name = |(part, events): (&PathBuf, u64)| {
-        let path = part.with_extension("jsonl");
-        fs::rename(part, &path)
-            .and_then(|()| sync_name(&path))
-            .map_err(ReportError::io("rename", part))?;
-        Ok(Exported { path, events })
-    };
-    parts.iter().zip(files).map(name).collect()
+    Ok(files)
 }
 
-/// Returns the number of lines of each file.
+/// As [`export_day`], for a date that the database has only in part. An open session is included as
+/// far as it is stored, and the names of the files end with `.partial.jsonl`.
+///
+/// # Errors
+/// Those of [`export_day`].
+pub fn export_partial_day(
+    database: &Location,
+    archive: Option<&Path>,
+    date: Date,
+    directory: &Path,
+) -> Result<Vec<Exported>, ReportError> {
+    let mut store = Store::open_to_read(database)?;
+    let all = Days::read(&mut store)?;
+    let days: Vec<_> = all.all().filter(|day| day.date == date.number()).collect();
+    Export { archive, date, directory, all: &all, days: &days }.run(&mut store, PARTIAL)
+}
+
+/// The sessions to export, and where they go.
+struct Export<'a> {
+    archive: Option<&'a Path>,
+    date: Date,
+    directory: &'a Path,
+    all: &'a Days,
+    days: &'a [Day],
+}
+
+/// A file that is being written.
+struct Output {
+    replacement: Replacement,
+    events: u64,
+}
+
+impl Export<'_> {
+    fn run(&self, store: &mut Store, extension: &str) -> Result<Vec<Exported>, ReportError> {
+        let directory = self.directory;
+        let existed = directory.exists();
+        create_directory(directory).map_err(ReportError::io("create", directory))?;
+        let outputs = self.fill(store, extension).inspect_err(|_| {
+            let _may_have_others = (!existed).then(|| fs::remove_dir(directory));
+        })?;
+        let mut files = Vec::new();
+        for Output { replacement, events } in outputs {
+            let path = replacement.path().to_owned();
+            replacement.finish().map_err(ReportError::io("write", &path))?;
+            files.push(Exported { path, events });
+        }
+        Ok(files)
+    }
+
+    /// Returns a complete file of each kind, which does not have its name yet.
+    fn fill(&self, store: &mut Store, extension: &str) -> Result<Vec<Output>, ReportError> {
+        let mut outputs = Vec::new();
+        for kind in KINDS {
+            let stem = self.directory.join(format!("{}_{kind}", self.date.number()));
+            let path = stem.with_extension(extension);
+            let replacement = Replacement::begin(&path, &stem.with_extension("part"), PRIVATE)
+                .map_err(ReportError::io("write", &path))?;
+            outputs.push(Output { replacement, events: 0 });
+        }
+        write(store, self, &mut outputs)?;
+        // A full disk must show before the first file replaces that of an earlier export.
+        for Output { replacement, .. } in &outputs {
+            replacement.file.sync_all().map_err(ReportError::io("write", replacement.path()))?;
+        }
+        Ok(outputs)
+    }
+}
+
 fn write(
     store: &mut Store,
-    archive: Option<&Path>,
-    (all, days): (&Days, &[Day]),
-    paths: &[PathBuf],
-) -> Result<Vec<u64>, ReportError> {
-    // The files have the orders of all firms.
-    let mut options = File::options();
-    options.write(true).create(true).truncate(true).mode(0o640);
-    let create = |path| Ok((options.open(path).map_err(ReportError::io("write", path))?, path, 0));
-    let files = paths.iter().map(PathBuf::as_path).map(create);
-    let mut files = files.collect::<Result<Vec<_>, ReportError>>()?;
+    export: &Export<'_>,
+    outputs: &mut [Output],
+) -> Result<(), ReportError> {
+    let &Export { archive, all, days, .. } = export;
+    let Some(first) = days.first() else { return Ok(()) };
     let mut flush = |lines: &mut Lines| {
-        for ((file, path, count), (text, more)) in files.iter_mut().zip(&mut lines.written) {
-            file.write_all(text).map_err(ReportError::io("write", path))?;
+        for (output, (text, more)) in outputs.iter_mut().zip(&mut lines.written) {
+            let written = output.replacement.file.write_all(text);
+            written.map_err(ReportError::io("write", output.replacement.path()))?;
             text.clear();
-            *count += std::mem::take(more);
+            output.events += std::mem::take(more);
         }
         Ok::<_, ReportError>(())
     };
     // Carried orders begin on the day before. If there are none, that day may be missing.
-    let (mut events, eve, mut unread) = (Events::default(), all.get(days[0].number - 1), None);
+    let (mut events, eve, mut unread) = (Events::default(), all.get(first.number - 1), None);
     if eve.has_ended() && !rows::has_parked_none(store, eve)? {
         let read = rows::read(store, archive, eve, |batch| {
             events.take(batch, None);
@@ -108,12 +162,21 @@ fn write(
         let tables = "trades trade_amendments";
         store.require(tables, day.span().days)?;
         let mut lines = Lines::of_day(store, all, day.number)?;
-        rows::read(store, archive, day, |batch| {
+        let take = |batch: &Batch| {
             events.take(batch, Some(&mut lines));
             flush(&mut lines)
-        })?;
-        let ended = events.chains.end_day(day.number.cast_unsigned(), day.date, store.location());
-        ended.map_err(|gap| unread.take().unwrap_or(gap))?;
+        };
+        if day.has_ended() {
+            rows::read(store, archive, day, take)?;
+            let ended =
+                events.chains.end_day(day.number.cast_unsigned(), day.date, store.location());
+            ended.map_err(|gap| unread.take().unwrap_or(gap))?;
+        } else {
+            // An open session is in no archive, and its orders need not have ended.
+            let stored = store.numbers("SELECT event_sequence FROM log_position")?;
+            let end = (stored.first().map_or(0, |sequence| sequence.cast_unsigned()), 0);
+            rows::read(store, None, Day { end, ..day }, take)?;
+        }
         for row in store.rows::<AmendmentRow>(&format!("WHERE day = {} ORDER BY 1", day.number))? {
             let (number, of) = (row.match_number.0, all.with_event(row.match_number.0));
             let text =
@@ -124,8 +187,5 @@ fn write(
         flush(&mut lines)?;
         store.require(tables, day.span().days)?;
     }
-    let sync = |(file, path, count): (File, _, _)| {
-        file.sync_all().map(|()| count).map_err(ReportError::io("write", path))
-    };
-    files.into_iter().map(sync).collect()
+    Ok(())
 }

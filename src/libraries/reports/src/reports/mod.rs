@@ -1,5 +1,6 @@
 //! Reports: answers from a database, which they do not change.
 
+mod completeness;
 mod gains;
 mod holdings;
 mod life;
@@ -10,6 +11,8 @@ mod supervision;
 
 pub use past::Past;
 pub use supervision::{DateSums, Supervision};
+
+use rialto_protocol::types::Date;
 
 use crate::answer::Columns;
 use crate::days::Days;
@@ -52,10 +55,10 @@ impl Reports {
             (Some(wanted), _) if wanted.number() > last.date => format!("has not reached {wanted}"),
             (_, Some(to)) if to.number() < last.date => return Ok(None),
             _ if is_behind => "is behind the exchange".to_owned(),
-            (Some(wanted), _) if wanted.number() == last.date && !last.has_ended() => {
-                format!("has not reached the end of {wanted}")
-            }
-            _ => return Ok(None),
+            _ => match Date::from_number(last.date).filter(|_| !last.has_ended()) {
+                Some(open) => format!("has not reached the end of {open}"),
+                None => return Ok(None),
+            },
         };
         let time = crate::answer::moment(self.reached()?.1);
         Ok(Some(format!("{lacks}; this answer has the events up to {time}")))

@@ -6,10 +6,11 @@ use std::process::ExitCode;
 use rialto_protocol::types::Date;
 use rialto_reports::{
     Exported, Filter, Location, Question, Reconciled, Record, ReportError, Reports, Supervision,
+    export_day, export_partial_day,
 };
 
 use super::output::{Format, Output, write_value};
-use super::status::is_behind;
+use super::status::{current_logs, is_behind};
 use super::{ARCHIVE, DATABASE, become_owner_of, say};
 
 /// Arguments of a query.
@@ -36,7 +37,32 @@ pub(crate) struct Args {
 
 /// Arguments of `rialto report tax`.
 #[derive(Debug, clap::Args)]
+#[command(
+    after_help = "It fails unless the database has every session of its dates. Without --to \
+    they reach to the present."
+)]
 pub(crate) struct TaxArgs {
+    #[command(flatten)]
+    of: Selection,
+    #[command(flatten)]
+    completeness: Completeness,
+}
+
+/// The options of an export that must have all of its dates.
+#[derive(Debug, clap::Args)]
+struct Completeness {
+    /// A node's logs, which show that the last date has no further session [default: those of the
+    /// venue on this host that fills the database].
+    #[arg(long, value_name = "DIR")]
+    logs: Option<PathBuf>,
+    /// If events of the dates may be missing, give those that are there, marked as partial.
+    #[arg(long)]
+    partial: bool,
+}
+
+/// The rows of a report that has no pages.
+#[derive(Debug, clap::Args)]
+struct Selection {
     #[command(flatten)]
     from: Source,
     /// Only of this account.
@@ -54,7 +80,7 @@ pub(crate) struct TaxArgs {
 #[command(after_help = "Without --from and --to it covers the last trading date.")]
 pub(crate) struct SupervisionArgs {
     #[command(flatten)]
-    of: TaxArgs,
+    of: Selection,
     /// Only the rows with an alert; exit status 2 if there is one.
     #[arg(long)]
     alerts: bool,
@@ -107,20 +133,22 @@ pub(crate) struct ReconcileArgs {
 #[derive(Debug, clap::Args)]
 #[command(after_help = "Example:\n  \
     rialto report regulators --database /srv/report.db --date 2026-11-23 --out /srv/cat\n\n\
-    Exit status 2 means that the events of an order have a gap; the error names the order, and \
-    nothing is written.")]
+    It fails unless the database has every session of the date. Exit status 2 means that the \
+    events of an order have a gap; the error names the order, and nothing is written.")]
 pub(crate) struct RegulatorsArgs {
     #[arg(long, help = DATABASE)]
     database: Location,
     /// Take the orders from this archive, which is faster and has those of all firms.
     #[arg(long, value_name = "DIR")]
     archive: Option<PathBuf>,
-    /// The trading day, YYYY-MM-DD. It must have ended.
+    /// The trading day, YYYY-MM-DD.
     #[arg(long)]
     date: Date,
     /// Directory for the files. Those of an earlier export of the day are replaced.
     #[arg(long, value_name = "DIR")]
     out: PathBuf,
+    #[command(flatten)]
+    completeness: Completeness,
 }
 
 /// The database, and the format of the answer.
@@ -161,10 +189,18 @@ pub(crate) fn run(question: Question, args: &Args) -> Result<(), ReportError> {
 
 /// Realised gains.
 pub(crate) fn tax(args: &TaxArgs) -> Result<(), ReportError> {
-    let TaxArgs { from, account, symbol, days } = args;
+    let Selection { from, account, symbol, days } = &args.of;
     let filter = Filter { account: *account, symbol: symbol.clone(), ..days.filter() };
-    let (mut reports, mut out) = from.open(&filter)?;
-    let columns = reports.gains(&filter, &mut |row| out.row(row))?;
+    become_owner_of(&from.database);
+    let mut reports = Reports::open(&from.database)?;
+    let is_whole = args.completeness.check(&mut reports, &from.database, &filter)?;
+    let mut out = Output::new(from.format);
+    let see = &mut |row: &Record<'_>| out.row(row);
+    let columns = if is_whole {
+        reports.gains(&filter, see)?
+    } else {
+        reports.partial_gains(&filter, see)?
+    };
     out.finish(&columns)
 }
 
@@ -173,9 +209,12 @@ pub(crate) fn supervise(
     report: Supervision,
     args: &SupervisionArgs,
 ) -> Result<ExitCode, ReportError> {
-    let TaxArgs { from, account, symbol, days } = &args.of;
+    let Selection { from, account, symbol, days } = &args.of;
     let filter = Filter { account: *account, symbol: symbol.clone(), ..days.filter() };
     let ((mut reports, mut out), mut alerts) = (from.open(&filter)?, 0);
+    if args.alerts && !reports.has_reached(&filter)? {
+        return Err(ReportError::NothingToSearch(from.database.clone()));
+    }
     let columns = reports.supervise(report, &filter, args.threshold, &mut |row| {
         alerts += row.integer("alert");
         if args.alerts && row.integer("alert") == 0 { Ok(()) } else { out.row(row) }
@@ -219,9 +258,12 @@ pub(crate) fn reconcile(args: &ReconcileArgs) -> Result<ExitCode, ReportError> {
 
 /// Exports a day for regulators.
 pub(crate) fn regulators(args: &RegulatorsArgs) -> Result<ExitCode, ReportError> {
-    let RegulatorsArgs { database, archive, date, out } = args;
+    let RegulatorsArgs { database, archive, date, out, completeness } = args;
     become_owner_of(database);
-    match rialto_reports::export_day(database, archive.as_deref(), *date, out) {
+    let filter = Filter { from: Some(*date), to: Some(*date), ..Filter::default() };
+    let is_whole = completeness.check(&mut Reports::open(database)?, database, &filter)?;
+    let export = if is_whole { export_day } else { export_partial_day };
+    match export(database, archive.as_deref(), *date, out) {
         Ok(files) => {
             for Exported { path, events } in files {
                 write_value(&format_args!("{}: {events} events", path.display()), false)?;
@@ -233,6 +275,26 @@ pub(crate) fn regulators(args: &RegulatorsArgs) -> Result<ExitCode, ReportError>
             Ok(ExitCode::from(2))
         }
         Err(error) => Err(error),
+    }
+}
+
+impl Completeness {
+    /// Returns whether the database has all of the filter's dates. Only `--partial` allows less.
+    fn check(
+        &self,
+        reports: &mut Reports,
+        database: &Location,
+        filter: &Filter,
+    ) -> Result<bool, ReportError> {
+        let logs = self.logs.clone().or_else(|| current_logs(database));
+        match reports.incompleteness(filter, logs.as_deref())? {
+            None => Ok(true),
+            Some(why) if self.partial => {
+                say(&format!("{database}: the export is partial, because {why}"));
+                Ok(false)
+            }
+            Some(why) => Err(ReportError::Incomplete { database: database.clone(), why }),
+        }
     }
 }
 

@@ -10,7 +10,7 @@ use rialto_config::venue::Program;
 use rialto_control_plane::{ControlPlane, lags};
 use rialto_event_store::{Cursor, LogTail, Place, Stall, TailState};
 use rialto_reports::{Location, ReportError, Reports};
-use rialto_runtime::counters::Verdict;
+use rialto_runtime::counters::{CounterReader, Verdict};
 use rialto_runtime::sys::clock::since_boot;
 use serde_json::json;
 
@@ -67,14 +67,35 @@ pub(crate) fn run(args: &Args) -> Result<ExitCode, ReportError> {
     Ok(if live { ExitCode::SUCCESS } else { ExitCode::from(2) })
 }
 
+/// The configuration of the venue on this host, if its reporter fills this database.
+fn venue_of(database: &Location) -> Option<Config> {
+    let config = Config::load(&rialto_config::locate(None).ok()?).ok()?;
+    let own: Location = config.venue()?.reporter.database.parse().ok()?;
+    (own.to_string() == database.to_string()).then_some(config)
+}
+
+/// The logs of the venue on this host that fills this database, unless its cluster may have
+/// committed more than they have.
+pub(super) fn current_logs(database: &Location) -> Option<PathBuf> {
+    let beside = || match database {
+        Location::File(file) => Some(file.with_file_name("../logs")),
+        Location::Server(_) => None,
+    };
+    let logs = venue_of(database).map(|config| config.logs().directory.clone()).or_else(beside)?;
+    let counters = CounterReader::open(&logs).ok()?;
+    let is_in_cluster = counters.counters().any(|(name, _)| name.starts_with("replica."));
+    if is_in_cluster {
+        let mut tail = ControlPlane::of_logs(&logs).logs().ok()??;
+        if await_commit(&mut tail) != TailState::Live {
+            return None;
+        }
+    }
+    Some(logs)
+}
+
 /// Whether the reporter of a venue on this host fills this database, and does not show the present.
 pub(super) fn is_behind(database: &Location) -> bool {
-    let of_venue = || {
-        let config = Config::load(&rialto_config::locate(None).ok()?).ok()?;
-        let venue = config.venue()?;
-        let own: Location = venue.reporter.database.parse().ok()?;
-        (own.to_string() == database.to_string()).then(|| venue.state(Program::Reporter))
-    };
+    let of_venue = || Some(venue_of(database)?.venue()?.state(Program::Reporter));
     let beside = match database {
         Location::File(file) => Some(file.with_file_name("")),
         Location::Server(_) => None,

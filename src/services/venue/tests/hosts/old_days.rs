@@ -30,8 +30,10 @@ fn days_leave_every_host_once_a_backup_has_them_and_a_new_host_gets_their_closin
             days.len() == count && days.iter().all(|day| day.1.join(CLOSING).exists())
         });
     };
+    // With the open date, each answer would say up to when it reaches.
+    let to = date(4).to_string();
     let trades = |database: &str, from: &str| {
-        venue.run(1, &["report", "trades", "--database", database, "--from", from])
+        venue.run(1, &["report", "trades", "--database", database, "--from", from, "--to", &to])
     };
     let own = |host| venue.directory(host).join("reporter/report.db").display().to_string();
     (1..=3).for_each(|host| has_days(&venue, host, 4));
