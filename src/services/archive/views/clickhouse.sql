@@ -1,4 +1,4 @@
--- Views of Rialto's archive for ClickHouse. Define the view archive_files first:
+-- Views of Rialto's archive for ClickHouse. Define archive_files and archive_texts first:
 -- docs/operating/analytics.md shows how.
 
 -- A table of all finished days. Only their directories are named by ten digits.
@@ -66,3 +66,40 @@ FROM (
     SELECT date, symbol, firm, account, 0 FROM account_trades
 )
 GROUP BY date, symbol, firm, account;
+
+-- The days that the other views lack, or have only in part. Without a row here they are whole from
+-- their first day to their last.
+CREATE OR REPLACE VIEW missing_days AS
+SELECT
+    toDate('20' || left(session, 6)) AS date,
+    session,
+    multiIf(
+        sum(is_manifest) = 0, 'its manifest is missing',
+        sum(follows_gap) > 0, 'the day before it is missing',
+        sum(unfound_rows) <> 0, 'a file of it is missing',
+        ''
+    ) AS problem
+FROM (
+    SELECT
+        session,
+        1 AS is_manifest,
+        first_event <> lagInFrame(last_event + 1, 1, first_event) OVER (ORDER BY first_event)
+            AS follows_gap,
+        listed AS unfound_rows
+    FROM (
+        SELECT
+            splitByChar('/', _path)[-2] AS session,
+            JSONExtractInt(json, 'manifest', 'events', 'first_sequence') AS first_event,
+            JSONExtractInt(json, 'manifest', 'events', 'last_sequence') AS last_event,
+            arraySum(
+                it -> if(match(it.1, '^(orders|trades|trade_amendments)-'), it.2, 0),
+                JSONExtract(json, 'manifest', 'files', 'Array(Tuple(name String, rows Int64))')
+            ) AS listed
+        FROM archive_texts(glob = repeat('{0..9}', 10) || '/manifest*.json')
+    )
+    UNION ALL SELECT session, 0, 0, -1 FROM archive(name = 'orders')
+    UNION ALL SELECT session, 0, 0, -1 FROM archive(name = 'trades')
+    UNION ALL SELECT session, 0, 0, -1 FROM archive(name = 'trade_amendments')
+)
+GROUP BY session
+HAVING problem <> '';

@@ -62,3 +62,42 @@ FROM (
     SELECT date, symbol, firm, account, 0 FROM account_trades
 )
 GROUP BY date, symbol, firm, account;
+
+-- The days that the other views lack, or have only in part. Without a row here they are whole from
+-- their first day to their last.
+CREATE OR REPLACE VIEW missing_days AS
+WITH manifests AS (
+    SELECT
+        parse_path(filename)[-2] AS session,
+        manifest.events.first_sequence AS first_event,
+        lag(manifest.events.last_sequence) OVER (ORDER BY first_event) AS event_before,
+        list_sum([
+            it."rows" FOR it IN manifest.files
+            IF regexp_matches(it.name, '^(orders|trades|trade_amendments)-')
+        ]) AS listed
+    FROM read_json(
+        archive_root() || '/' || repeat('[0-9]', 10) || '/manifest.json',
+        filename = true, hive_partitioning = false,
+        columns = {manifest: 'STRUCT(
+            events STRUCT(first_sequence BIGINT, last_sequence BIGINT),
+            files STRUCT(name TEXT, "rows" BIGINT)[]
+        )'}
+    )
+), tables AS (
+    SELECT session, count(*) AS found FROM (
+        SELECT session FROM archive('orders')
+        UNION ALL SELECT session FROM archive('trades')
+        UNION ALL SELECT session FROM archive('trade_amendments')
+    )
+    GROUP BY session
+)
+SELECT
+    CAST(strptime('20' || session[1:6], '%Y%m%d') AS DATE) AS date,
+    session,
+    CASE
+        WHEN first_event IS NULL THEN 'its manifest is missing'
+        WHEN first_event <> event_before + 1 THEN 'the day before it is missing'
+        WHEN coalesce(listed, 0) <> coalesce(found, 0) THEN 'a file of it is missing'
+    END AS problem
+FROM manifests FULL JOIN tables USING (session)
+WHERE problem IS NOT NULL;

@@ -68,6 +68,9 @@ def compare(engine: Engine, views: dict[str, Rows]) -> None:
 def has_promised_columns(engine: Engine) -> None:
     listed = (market.ROOT / "tests/surface/views.txt").read_text()
     for view, columns in re.findall(r"^archive (\w+): (.*)", listed, re.MULTILINE):
+        # This view has no row yet: `finds_missing_days` reads its columns.
+        if view == "missing_days":
+            continue
         found = list(engine.rows(f"SELECT * FROM {view} LIMIT 1")[0])
         assert found == re.findall(r"\.(\w+)", columns), f"{engine}, {view}: {found}"
 
@@ -93,7 +96,23 @@ def query(archive: Path, on_disk: list[Engine], views: dict[str, Rows]) -> None:
         assert days - {"2612300001"} == {"2701040001"}, f"{engine} reads {days} for one date"
     for engine in on_disk + in_s3:
         compare(engine, views)
+        assert not engine.rows("SELECT * FROM missing_days"), engine
         assert [len(engine.rows(example)) for example in EXAMPLES.split(";")[:-1]] == [8, 3, 5]
+
+
+def finds_missing_days(archive: Path, engines: list[Engine]) -> None:
+    first, second, third, fourth = sorted(archive.glob("[0-9]" * 10))[:4]
+    (first / "trades-0000.parquet").unlink()
+    shutil.rmtree(second)
+    (fourth / "manifest.json").unlink()
+    wanted = [
+        {"date": "2026-12-30", "session": first.name, "problem": "a file of it is missing"},
+        {"date": "2026-12-31", "session": third.name, "problem": "the day before it is missing"},
+        {"date": "2027-01-04", "session": fourth.name, "problem": "its manifest is missing"},
+    ]
+    for engine in engines:
+        found = engine.rows("SELECT * FROM missing_days ORDER BY session")
+        assert found == wanted, f"{engine}: {found}"
 
 
 def keep_trading(venue: Venue, done: Event) -> None:
@@ -129,6 +148,7 @@ def main() -> None:
         finally:
             done.set()
         trading.result()
+    finds_missing_days(venue.archive, on_disk)
     print("the views agree with the reporter")
 
 
