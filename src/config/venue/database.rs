@@ -85,6 +85,25 @@ impl ServerUrl {
     }
 }
 
+/// The URL of a server without its password; `None` if the text is no such URL, or has no password.
+#[must_use]
+pub fn without_password(text: &str) -> Option<String> {
+    let (scheme, rest) = text.split_once("://")?;
+    if !["postgres", "postgresql"].contains(&scheme) {
+        return None;
+    }
+    let (login, rest) = rest.split_at(rest.find('@').map_or(0, |at| at + 1));
+    let (place, query) = rest.split_once('?').unwrap_or((rest, ""));
+    let is_password = |pair: &&str| pair.starts_with("password=");
+    if !login.contains(':') && !query.split('&').any(|pair| is_password(&pair)) {
+        return None;
+    }
+    let user = login.split_once(':').map_or(login.to_owned(), |(user, _)| format!("{user}@"));
+    let kept: Vec<_> = query.split_terminator('&').filter(|pair| !is_password(pair)).collect();
+    let mark = if kept.is_empty() { "" } else { "?" };
+    Some(format!("{scheme}://{user}{place}{mark}{}", kept.join("&")))
+}
+
 impl Venue {
     /// The key and the URL of each database that is on a server.
     pub fn servers(&self) -> impl Iterator<Item = (&'static str, Result<ServerUrl, &'static str>)> {
@@ -128,6 +147,19 @@ mod tests {
         assert_eq!(url.for_driver, "postgres://me:a?b@[::1]:5,b/db?sslmode=require&port=1");
         assert_eq!(url.root_certificate, Some("/a b".into()));
         assert!(ServerUrl::parse("/srv/report.db") == Ok(None));
+    }
+
+    #[test]
+    fn a_password_is_taken_out_of_the_login_and_of_the_parameters() {
+        for (text, right) in [
+            ("postgres://me:a?b@db:5/x", Some("postgres://me@db:5/x")),
+            ("postgres://me@db/x?password=%61", Some("postgres://me@db/x")),
+            ("postgresql://db/x?password=a&port=1", Some("postgresql://db/x?port=1")),
+            ("postgres://me@db:5/x?port=1", None),
+            ("/srv/a:b@c.db", None),
+        ] {
+            assert_eq!(without_password(text).as_deref(), right, "{text}");
+        }
     }
 
     #[test]

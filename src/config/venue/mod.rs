@@ -11,7 +11,7 @@ use std::net::{Ipv4Addr, SocketAddrV4};
 use std::path::{Path, PathBuf};
 use std::{fs, io};
 
-pub use database::ServerUrl;
+pub use database::{ServerUrl, without_password};
 pub(super) use host::parse;
 pub use host::{HOST_FILE, Host, merge};
 use rialto_net::ipv4::Ipv4Network;

@@ -15,6 +15,7 @@ use rialto_text::hex;
 use serde::{Deserialize, Serialize};
 use sha2::{Digest as _, Sha256};
 
+use super::passwords::Passwords;
 use crate::Failure;
 
 const MANIFEST_FILE: &str = "backup.json";
@@ -81,6 +82,29 @@ pub(crate) struct Keys {
     pub(crate) cluster_key: String,
     /// The certificates and private keys that the configuration names, by their paths.
     pub(crate) files: BTreeMap<PathBuf, String>,
+    /// The passwords of databases, which the backup's `node.toml` lacks.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub(crate) passwords: Passwords,
+}
+
+impl Keys {
+    /// The checksum that a manifest has. It leaves out the passwords, so that a file can get new
+    /// ones and still belong to the earlier backups.
+    pub(super) fn sha256(&self) -> Result<String, Failure> {
+        let (cluster_key, files) = (self.cluster_key.clone(), self.files.clone());
+        Ok(sha256(&Self { cluster_key, files, passwords: Passwords::new() }.bytes()?))
+    }
+
+    /// The contents of the file.
+    pub(super) fn bytes(&self) -> Result<Vec<u8>, Failure> {
+        Ok(serde_json::to_vec_pretty(self)?)
+    }
+
+    /// `None` unless `bytes` are exactly those of a file of keys.
+    pub(super) fn parse(bytes: &[u8]) -> Option<Self> {
+        let keys: Self = serde_json::from_slice(bytes).ok()?;
+        keys.bytes().is_ok_and(|written| written == bytes).then_some(keys)
+    }
 }
 
 impl Manifest {
@@ -173,8 +197,8 @@ impl Manifest {
                 "cannot read the backup's keys in {shown}: {error}; name their file with --keys"
             )
         })?;
-        let keys = serde_json::from_slice(&text).ok().filter(|_| sha256(&text) == self.keys_sha256);
-        keys.ok_or_else(|| {
+        let is_own = |keys: &Keys| keys.sha256().is_ok_and(|sum| sum == self.keys_sha256);
+        Keys::parse(&text).filter(is_own).ok_or_else(|| {
             let what = "is damaged or belongs to another backup: name the file that `rialto \
                         backup` wrote with this one";
             format!("{shown} {what}").into()

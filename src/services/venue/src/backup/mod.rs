@@ -3,6 +3,7 @@
 mod days;
 mod logs;
 pub(crate) mod manifest;
+pub(crate) mod passwords;
 mod shared;
 mod storage;
 
@@ -27,12 +28,14 @@ use rialto_event_store::{Control, Identity, LogRange, Reader};
 use rialto_node::{JournalLoss, LAST_BACKUP, has_begun, recover_journal};
 use rialto_protocol::types::Nanos;
 use rialto_runtime::agent::real_time;
+use rialto_runtime::sys::atomic_file::rewrite;
 use rialto_runtime::sys::file::{create_directory_with, sync_directory};
 use rialto_runtime::sys::owner::{as_root, is_root};
 use rusqlite::{Connection, OpenFlags};
 
 use self::logs::Image;
-use self::manifest::{FORMAT, Keys, Manifest, Sum, copy, keys_path, name, open, sha256, write_new};
+use self::manifest::{FORMAT, Keys, Manifest, Sum, copy, keys_path, name, open, write_new};
+use self::passwords::{Passwords, Separated};
 use self::shared::Shared;
 use crate::Failure;
 use crate::copies::Copies;
@@ -107,15 +110,10 @@ fn make(args: &Args, (config, file): (&Config, &Path), keys_file: &Path) -> Resu
     if path::absolute(keys_file)?.starts_with(path::absolute(&args.backup)?) {
         return Err("the keys must not be in the backup: give --keys a file elsewhere".into());
     }
-    let keys = keys_of(config)?;
-    // The keys seldom change, so all backups may name one file.
-    let is_current = |file| io::read_to_string(file).is_ok_and(|text| text.as_bytes() == keys);
-    let has_keys = keys_file.exists();
-    if has_keys && !open(keys_file).is_ok_and(is_current) {
-        let what = "exists and does not have today's keys. Earlier backups may need it: name a new \
-                    file with --keys";
-        return Err(format!("{} {what}", keys_file.display()).into());
-    }
+    let Separated { node_toml, passwords } = passwords::separate(&node_toml_in(file)?)?;
+    let keys = Keys { passwords, ..keys_of(config)? };
+    let keys_sha256 = keys.sha256()?;
+    let stored = stored_keys(keys_file, &keys_sha256)?;
     let places = args.days.as_deref().zip(config.archive());
     let copies =
         places.map(|(directory, archive)| Copies { directory, archive, host: config.node().id });
@@ -125,12 +123,14 @@ fn make(args: &Args, (config, file): (&Config, &Path), keys_file: &Path) -> Resu
         if let Some(copies) = copies {
             days::prepare(copies).map_err(|error| about(copies.directory, &error))?;
         }
-        let manifest = fill((&args.backup, args.days.as_deref()), (config, file), sha256(&keys))?;
-        if keys_of(config)? != keys {
+        let places = (args.backup.as_path(), args.days.as_deref());
+        let manifest = fill(places, (config, file), &node_toml, keys_sha256.clone())?;
+        if keys_of(config)?.sha256()? != keys_sha256 {
             return Err("the keys were changed during the backup: repeat the command".into());
         }
-        if !has_keys {
-            write_new(keys_file, keys.as_slice())?;
+        match stored {
+            Some(stored) => add_passwords(keys_file, stored, keys.passwords)?,
+            None => drop(write_new(keys_file, keys.bytes()?.as_slice())?),
         }
         manifest.write(&args.backup).map(|()| manifest)
     };
@@ -167,8 +167,49 @@ pub(crate) fn describe(backup: &Path, manifest: &Manifest) {
     }
 }
 
-/// The contents of the file of keys.
-fn keys_of(config: &Config) -> Result<Vec<u8>, Failure> {
+fn node_toml_in(file: &Path) -> Result<String, Failure> {
+    let mut bytes = Vec::new();
+    open(file)?.read_to_end(&mut bytes)?;
+    Ok(rialto_text::file::decode(&bytes).map_err(|why| format!("{}: {why}", file.display()))?)
+}
+
+/// The contents of an existing file of keys. The keys seldom change, so all backups may name one.
+fn stored_keys(file: &Path, sha256: &str) -> Result<Option<Keys>, Failure> {
+    if !file.exists() {
+        return Ok(None);
+    }
+    let text = open(file).ok().and_then(|file| io::read_to_string(file).ok());
+    match text.and_then(|text| Keys::parse(text.as_bytes())) {
+        Some(keys) if keys.sha256()? == sha256 => Ok(Some(keys)),
+        _ => {
+            let what = "exists and does not have today's keys. Earlier backups may need it: name a \
+                        new file with --keys";
+            Err(format!("{} {what}", file.display()).into())
+        }
+    }
+}
+
+/// Adds new and changed passwords to an existing file of keys. A file that cannot be written does
+/// not fail the backup, because an operator can set a database's password anew.
+fn add_passwords(file: &Path, mut stored: Keys, passwords: Passwords) -> Result<(), Failure> {
+    let before = stored.passwords.clone();
+    stored.passwords.extend(passwords);
+    if stored.passwords == before {
+        return Ok(());
+    }
+    let bytes = stored.bytes()?;
+    if let Err(error) = rewrite(file, &bytes).or_else(|_| as_root(|| rewrite(file, &bytes))) {
+        eprintln!(
+            "warning: {} lacks today's password of a database, and cannot be written ({error}): \
+             name a new file with --keys",
+            file.display()
+        );
+    }
+    Ok(())
+}
+
+/// The keys of this host, without the passwords.
+fn keys_of(config: &Config) -> Result<Keys, Failure> {
     let text = |path: &Path| -> Result<String, Failure> {
         io::read_to_string(open(path)?).map_err(|why| format!("{}: {why}", path.display()).into())
     };
@@ -178,8 +219,8 @@ fn keys_of(config: &Config) -> Result<Vec<u8>, Failure> {
     let roots: Vec<_> = config.venue().into_iter().flat_map(Venue::root_certificates).collect();
     let files = files.chain(roots.iter().filter(|path| path.exists()).map(AsRef::as_ref));
     let files = files.map(|path| Ok((path.to_owned(), text(path)?)));
-    let keys = Keys { cluster_key: text(key_file)?, files: files.collect::<Result<_, Failure>>()? };
-    Ok(serde_json::to_vec_pretty(&keys)?)
+    let files = files.collect::<Result<_, Failure>>()?;
+    Ok(Keys { cluster_key: text(key_file)?, files, passwords: Passwords::new() })
 }
 
 /// Makes a directory that only its owner can enter. Returns whether it existed, empty.
@@ -222,6 +263,7 @@ struct Filling<'a> {
 fn fill(
     (backup, shared): (&Path, Option<&Path>),
     (config, file): (&Config, &Path),
+    node_toml: &str,
     keys_sha256: String,
 ) -> Result<Manifest, Failure> {
     let mut filling = Filling {
@@ -263,7 +305,7 @@ fn fill(
     if config.archive().is_some() && lacks_days {
         filling.left_out.push(MISSING_DAYS.to_owned());
     }
-    filling.add(name::NODE, open(file)?)?;
+    filling.add(name::NODE, node_toml.as_bytes())?;
     filling.add(name::MARKET, current_file(config, file)?.as_bytes())?;
     if let Some(path) = config.service().and_then(|it| it.order_entry.access_file.as_deref()) {
         filling.add_if_any(name::ACCESS, path)?;

@@ -27,8 +27,8 @@ use self::living::{check_address, check_former, check_lost};
 use self::release::Part;
 use self::unpack::{Backup, Made};
 use crate::Failure;
-use crate::backup::describe;
 use crate::backup::manifest::{Manifest, keys_path, name};
+use crate::backup::{describe, passwords};
 
 /// Arguments of `rialto restore`.
 #[derive(Debug, clap::Args)]
@@ -157,6 +157,7 @@ fn from_backup(args: &Args, directory: &Path) -> Result<(), Failure> {
             "this is the backup of a node without [venue]: put its configuration in place, and \
              name it with --config; the backup has a copy",
         )?;
+        let node_toml = passwords::put_back(&node_toml, &backup.keys.passwords)?;
         let node_toml = hosts::moved(&node_toml, &args.hosts, args.address)?;
         let hosts = backup.text(name::HOSTS)?.filter(|_| args.hosts.is_empty());
         let plan = |id| args.place.plan(id, &node_toml, hosts.as_deref());

@@ -59,6 +59,25 @@ fn reopen(venue: &Venue, host: u32) {
 }
 
 #[test]
+fn the_password_of_a_database_is_in_the_file_of_keys_and_returns_with_a_restore() {
+    const URL: &str = "postgres://desk@127.0.0.1:1/kyc?password=hunter2";
+    let mut venue = Venue::start(&VenuePlan::new(1).only(&[]));
+    let [earlier, backup, keys] = ["earlier", "backup", "keys"].map(|it| venue.folder.file(it));
+    venue.run(1, &["backup", &earlier, "--keys", &keys]).must_succeed();
+    venue.configure(1, &format!("venue.applications = '{URL}'"));
+    // A nightly backup goes on with its file of keys, which still opens the earlier backup.
+    venue.run(1, &["backup", &backup, "--keys", &keys]).must_succeed();
+    venue.run(1, &["backup", &earlier, "--verify", "--keys", &keys]).must_succeed();
+    let copy = fs::read_to_string(Path::new(&backup).join("node.toml")).unwrap();
+    assert!(copy.contains("127.0.0.1:1/kyc") && !copy.contains("hunter2"), "{copy}");
+    assert_eq!(fs::metadata(&keys).unwrap().mode() & 0o777, 0o600);
+
+    venue.wipe(1);
+    succeeds(restore(Path::new(&backup), &venue.directory(1)).args(["--keys", &keys]));
+    must_say(&fs::read_to_string(venue.config_file(1)).unwrap(), &[URL]);
+}
+
+#[test]
 fn a_lone_host_comes_back_from_its_backup_halted_and_under_a_new_session() {
     let mut venue = Venue::start(&VenuePlan::new(1).only(&[]));
     let applications = venue.config(1).venue().unwrap().applications.clone().unwrap();
