@@ -94,6 +94,12 @@ pub enum ReportError {
     /// No database is named.
     #[error("no database: name it with --database, or set RIALTO_DATABASE")]
     NoDatabaseNamed,
+    /// The command line has the password of a database.
+    #[error(
+        "--database has a password, which other users of this host can read: put the URL into \
+         RIALTO_DATABASE, or the password into PGPASSWORD"
+    )]
+    PasswordInArguments,
     /// The address of a database is invalid.
     #[error(transparent)]
     Location(#[from] LocationError),

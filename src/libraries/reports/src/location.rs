@@ -1,10 +1,10 @@
 //! The location of a database: a file or a server.
 
 use std::ffi::OsStr;
-use std::fmt;
 use std::path::PathBuf;
 use std::str::FromStr;
 use std::time::Duration;
+use std::{env, fmt};
 
 use clap::builder::{TypedValueParser, ValueParser, ValueParserFactory};
 use clap::error::ErrorKind;
@@ -47,7 +47,13 @@ impl FromStr for Location {
             return Ok(Self::File(text.into()));
         };
         let config = url.for_driver.parse::<postgres::Config>();
-        let config = config.map_err(|error| LocationError(error.into()))?;
+        let mut config = config.map_err(|error| LocationError(error.into()))?;
+        // As libpq does, so that no command line needs the password.
+        if config.get_password().is_none()
+            && let Ok(password) = env::var("PGPASSWORD")
+        {
+            config.password(password);
+        }
         Ok(Self::Server(Box::new(Server { config, root_certificate: url.root_certificate })))
     }
 }

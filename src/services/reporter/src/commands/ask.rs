@@ -9,9 +9,10 @@ use rialto_reports::{
     export_day, export_partial_day,
 };
 
+use super::database::Database;
 use super::output::{Format, Output, write_value};
 use super::status::{current_logs, is_behind};
-use super::{ARCHIVE, DATABASE, become_owner_of, say};
+use super::{ARCHIVE, become_owner_of, say};
 
 /// Arguments of a query.
 #[derive(Debug, clap::Args)]
@@ -136,8 +137,8 @@ pub(crate) struct ReconcileArgs {
     It fails unless the database has every session of the date. Exit status 2 means that the \
     events of an order have a gap; the error names the order, and nothing is written.")]
 pub(crate) struct RegulatorsArgs {
-    #[arg(long, help = DATABASE)]
-    database: Location,
+    #[command(flatten)]
+    database: Database,
     /// Take the orders from this archive, which is faster and has those of all firms.
     #[arg(long, value_name = "DIR")]
     archive: Option<PathBuf>,
@@ -154,8 +155,8 @@ pub(crate) struct RegulatorsArgs {
 /// The database, and the format of the answer.
 #[derive(Debug, clap::Args)]
 struct Source {
-    #[arg(long, help = DATABASE)]
-    database: Location,
+    #[command(flatten)]
+    database: Database,
     /// Format of the answer.
     #[arg(long, value_enum, default_value_t)]
     format: Format,
@@ -191,9 +192,10 @@ pub(crate) fn run(question: Question, args: &Args) -> Result<(), ReportError> {
 pub(crate) fn tax(args: &TaxArgs) -> Result<(), ReportError> {
     let Selection { from, account, symbol, days } = &args.of;
     let filter = Filter { account: *account, symbol: symbol.clone(), ..days.filter() };
-    become_owner_of(&from.database);
-    let mut reports = Reports::open(&from.database)?;
-    let is_whole = args.completeness.check(&mut reports, &from.database, &filter)?;
+    let database = from.database.location()?;
+    become_owner_of(&database);
+    let mut reports = Reports::open(&database)?;
+    let is_whole = args.completeness.check(&mut reports, &database, &filter)?;
     let mut out = Output::new(from.format);
     let see = &mut |row: &Record<'_>| out.row(row);
     let columns = if is_whole {
@@ -213,7 +215,7 @@ pub(crate) fn supervise(
     let filter = Filter { account: *account, symbol: symbol.clone(), ..days.filter() };
     let ((mut reports, mut out), mut alerts) = (from.open(&filter)?, 0);
     if args.alerts && !reports.has_reached(&filter)? {
-        return Err(ReportError::NothingToSearch(from.database.clone()));
+        return Err(ReportError::NothingToSearch(from.database.location()?));
     }
     let columns = reports.supervise(report, &filter, args.threshold, &mut |row| {
         alerts += row.integer("alert");
@@ -240,11 +242,12 @@ pub(crate) fn order(args: &OrderArgs) -> Result<(), ReportError> {
 /// Compares the database with the logs.
 pub(crate) fn reconcile(args: &ReconcileArgs) -> Result<ExitCode, ReportError> {
     let ReconcileArgs { logs, archive, date, from } = args;
-    become_owner_of(&from.database);
+    let database = from.database.location()?;
+    become_owner_of(&database);
     let mut out = Output::new(from.format);
     let see = &mut |row: &Record<'_>| out.row(row);
     let (done, columns) =
-        rialto_reports::reconcile(logs, archive.as_deref(), &from.database, *date, see)
+        rialto_reports::reconcile(logs, archive.as_deref(), &database, *date, see)
             .map_err(|error| error.given(archive.as_deref()))?;
     let Reconciled { days, rows, balances, differences } = done;
     if differences > 0 {
@@ -259,6 +262,7 @@ pub(crate) fn reconcile(args: &ReconcileArgs) -> Result<ExitCode, ReportError> {
 /// Exports a day for regulators.
 pub(crate) fn regulators(args: &RegulatorsArgs) -> Result<ExitCode, ReportError> {
     let RegulatorsArgs { database, archive, date, out, completeness } = args;
+    let database = &database.location()?;
     become_owner_of(database);
     let filter = Filter { from: Some(*date), to: Some(*date), ..Filter::default() };
     let is_whole = completeness.check(&mut Reports::open(database)?, database, &filter)?;
@@ -300,12 +304,13 @@ impl Completeness {
 
 impl Source {
     fn open(&self, filter: &Filter) -> Result<(Reports, Output), ReportError> {
-        become_owner_of(&self.database);
-        let mut reports = Reports::open(&self.database)?;
+        let database = self.database.location()?;
+        become_owner_of(&database);
+        let mut reports = Reports::open(&database)?;
         if reports.cursor()?.is_none() {
-            say(&format!("{}: has no events yet; its reporter's log says why", self.database));
-        } else if let Some(why) = reports.shortfall(filter, is_behind(&self.database))? {
-            say(&format!("{} {why}", self.database));
+            say(&format!("{database}: has no events yet; its reporter's log says why"));
+        } else if let Some(why) = reports.shortfall(filter, is_behind(&database))? {
+            say(&format!("{database} {why}"));
         }
         Ok((reports, Output::new(self.format)))
     }

@@ -5,9 +5,10 @@ use std::path::PathBuf;
 
 use rialto_control_plane::copies::is_url;
 use rialto_protocol::types::Date;
-use rialto_reports::{Load, Location, ReportError};
+use rialto_reports::{Load, ReportError};
 
-use super::{DATABASE, become_owner_of, say};
+use super::database::Database;
+use super::{become_owner_of, say};
 
 /// Arguments of `rialto report load`.
 #[derive(Debug, clap::Args)]
@@ -31,8 +32,8 @@ pub(crate) struct Args {
     /// Orders and executions of only these firms [default: all].
     #[arg(long = "firm", value_name = "CODE", value_delimiter = ',')]
     firms: Option<Vec<String>>,
-    #[arg(long, help = DATABASE)]
-    database: Location,
+    #[command(flatten)]
+    database: Database,
 }
 
 pub(crate) fn run(args: &Args) -> Result<(), ReportError> {
@@ -41,6 +42,7 @@ pub(crate) fn run(args: &Args) -> Result<(), ReportError> {
         let source = io::Error::other("it is a URL; mount that storage, and name its directory");
         return Err(ReportError::Io { action: "read", path: archive.clone(), source });
     }
+    let database = &database.location()?;
     become_owner_of(database);
     let load =
         Load { archive, logs: logs.as_deref(), from: *from, to: *to, firms: firms.as_deref() };

@@ -3,6 +3,7 @@
 pub(crate) mod ask;
 mod auditor;
 pub(crate) mod bench;
+mod database;
 mod keeping;
 pub(crate) mod load;
 mod output;
@@ -16,9 +17,6 @@ use rialto_protocol::types::Nanos;
 use rialto_reports::Location;
 use rialto_runtime::logging::tell;
 use rialto_runtime::sys::owner::become_owner;
-
-/// The help of `--database`.
-const DATABASE: &str = "The path of a SQLite file, or postgres://USER@HOST/DATABASE";
 
 /// The help of `--archive`.
 const ARCHIVE: &str =

@@ -6,12 +6,13 @@ use std::io::Write as _;
 use std::os::unix::fs::{MetadataExt as _, OpenOptionsExt as _};
 use std::path::{Path, PathBuf};
 
-use rialto_reports::{Decision, Location, OpenKey, People, ReportError};
+use rialto_reports::{Decision, OpenKey, People, ReportError};
 use rialto_runtime::sys::file::sync_output;
 use serde_json::Value as Json;
 
+use super::database::Database;
 use super::output::{Format, Output, write_value};
-use super::{DATABASE, now, say};
+use super::{now, say};
 
 /// Applicants for accounts.
 #[derive(Debug, clap::Subcommand)]
@@ -23,16 +24,16 @@ pub(crate) enum Command {
     },
     /// List applicants, with the last decision about each.
     List {
-        #[arg(long, help = DATABASE)]
-        database: Location,
+        #[command(flatten)]
+        database: Database,
         /// Format of the answer.
         #[arg(long, value_enum, default_value_t)]
         format: Format,
     },
     /// List who has read or erased personal data with these commands, or tried to.
     Accesses {
-        #[arg(long, help = DATABASE)]
-        database: Location,
+        #[command(flatten)]
+        database: Database,
         /// Format of the answer.
         #[arg(long, value_enum, default_value_t)]
         format: Format,
@@ -41,8 +42,8 @@ pub(crate) enum Command {
     Show {
         /// The applicant's number.
         applicant: u64,
-        #[arg(long, help = DATABASE)]
-        database: Location,
+        #[command(flatten)]
+        database: Database,
         #[arg(long, value_name = "FILE", help = KEY_FILE)]
         key: Option<PathBuf>,
     },
@@ -52,8 +53,8 @@ pub(crate) enum Command {
         applicant: u64,
         /// The decision in a word: approved, refused, suspended.
         decision: String,
-        #[arg(long, help = DATABASE)]
-        database: Location,
+        #[command(flatten)]
+        database: Database,
         /// Who decides.
         #[arg(long)]
         by: String,
@@ -68,8 +69,8 @@ pub(crate) enum Command {
     Erase {
         /// The applicant's number.
         applicant: u64,
-        #[arg(long, help = DATABASE)]
-        database: Location,
+        #[command(flatten)]
+        database: Database,
     },
 }
 
@@ -154,7 +155,8 @@ fn read_key(path: Option<&Path>) -> Result<OpenKey, ReportError> {
     Ok(text.parse::<OpenKey>()?)
 }
 
-fn open(database: &Location) -> Result<People, ReportError> {
+fn open(database: &Database) -> Result<People, ReportError> {
+    let database = &database.location()?;
     super::become_owner_of(database);
     People::open(database)
 }

@@ -16,6 +16,7 @@ use rialto_runtime::sys::owner::become_owner;
 use rialto_runtime::sys::process::execute_again;
 
 use super::auditor::Auditor;
+use super::database::Database;
 use super::{ARCHIVE, become_owner_of, keeping, now, say};
 
 /// Arguments of `rialto report run`.
@@ -35,8 +36,8 @@ pub(crate) struct Args {
     logs: Option<PathBuf>,
     #[arg(long, value_name = "DIR", help = ARCHIVE)]
     archive: Option<PathBuf>,
-    #[arg(long, help = DATABASE_OR_VARIABLE)]
-    database: Option<Location>,
+    #[command(flatten)]
+    database: Database,
     /// Reconcile each day when it has ended, as `rialto report reconcile` does, and record the
     /// result in the database. A node with retention.reporter keeps the day's logs until then.
     #[arg(long, conflicts_with = "once")]
@@ -60,12 +61,6 @@ const RETRY: (Duration, Duration) = (Duration::from_millis(100), Duration::from_
 /// The time between two looks at logs that end before the database.
 const CATCH_UP_INTERVAL: Duration = Duration::from_millis(500);
 
-/// The help of `--database`.
-const DATABASE_OR_VARIABLE: &str = "The path of a SQLite file, or postgres://USER@HOST/DATABASE \
-                                    [default: RIALTO_DATABASE in the environment]";
-/// The environment variable with the database, whose address may have a password.
-const DATABASE_VARIABLE: &str = "RIALTO_DATABASE";
-
 /// The arguments, completed from the node's configuration.
 struct Settings {
     logs: PathBuf,
@@ -88,16 +83,11 @@ impl Args {
         });
         let config = config.transpose()?;
         let table = config.as_ref().and_then(|config| config.companions().reporter.as_ref());
-        let database = if let Some(database) = &self.database {
-            database.clone()
-        } else {
-            let text = env::var(DATABASE_VARIABLE).ok().or(table.map(|t| t.database.clone()));
-            text.ok_or(ReportError::NoDatabaseNamed)?.parse()?
-        };
+        let database = self.database.location_or(table.map(|table| table.database.as_str()))?;
         let logs = config.as_ref().map(|config| &config.logs().directory);
         let venue = config.as_ref().and_then(Config::venue);
         let archive = venue.map(|venue| &venue.archive);
-        let is_companion = self.database.is_none() && !self.once;
+        let is_companion = !self.database.is_given() && !self.once;
         let settings = Settings {
             logs: self.logs.as_ref().or(logs).expect("one of them is required").clone(),
             archive: self.archive.as_ref().or(archive).cloned(),

@@ -14,8 +14,9 @@ use rialto_runtime::counters::{CounterReader, Verdict};
 use rialto_runtime::sys::clock::since_boot;
 use serde_json::json;
 
+use super::become_owner_of;
+use super::database::Database;
 use super::output::write_value;
-use super::{DATABASE, become_owner_of};
 
 /// Arguments of `rialto report status`.
 #[derive(Debug, clap::Args)]
@@ -27,13 +28,14 @@ pub(crate) struct Args {
     /// The node's logs: the directory with commands/ and events/.
     #[arg(long, value_name = "DIR")]
     logs: PathBuf,
-    #[arg(long, help = DATABASE)]
-    database: Location,
+    #[command(flatten)]
+    database: Database,
 }
 
 pub(crate) fn run(args: &Args) -> Result<ExitCode, ReportError> {
-    become_owner_of(&args.database);
-    let mut reports = Reports::open(&args.database)?;
+    let database = args.database.location()?;
+    become_owner_of(&database);
+    let mut reports = Reports::open(&database)?;
     let mut tail = ControlPlane::of_logs(&args.logs).logs()?;
     let state = tail.as_mut().map_or(TailState::Stalled(Stall::NoWriter), await_commit);
     // The database first, so that it cannot overtake the log.
@@ -54,7 +56,7 @@ pub(crate) fn run(args: &Args) -> Result<ExitCode, ReportError> {
              fill a new one"
                 .to_owned(),
         ),
-        TailState::Live if behind.is_some() && is_behind(&args.database) => {
+        TailState::Live if behind.is_some() && is_behind(&database) => {
             Some("the reporter is more than 5 s behind the logs".to_owned())
         }
         TailState::Live => behind.is_none().then(|| "the logs end before the database".to_owned()),

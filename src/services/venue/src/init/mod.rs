@@ -96,6 +96,11 @@ pub(crate) fn run(args: &Args) -> Result<(), Failure> {
     if let Some([twice, _]) = names.windows(2).find(|pair| pair[0] == pair[1]) {
         return Err(format!("--staff has {twice} twice").into());
     }
+    if args.applications.as_deref().and_then(rialto_config::venue::without_password).is_some() {
+        let why = "--applications has a password, which other users of this host can read: put it \
+                   into PGPASSWORD";
+        return Err(why.into());
+    }
     if args.dpdk.as_ref().is_some_and(|card| args.hosts.contains(&card.address)) {
         return Err("--dpdk needs an address of its own, and not one of --hosts".into());
     }

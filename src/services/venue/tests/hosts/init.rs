@@ -165,6 +165,8 @@ fn the_host_checks_find_the_logs_of_a_venue() {
 fn the_password_of_the_applications_comes_from_the_environment_and_is_not_printed() {
     let folder = with_market(SMALL_MARKET);
     let arguments = "--directory . --hosts 127.1.0.1 --applications postgres://desk@127.1.0.1/kyc";
+    let (is_made, why) = run(&mut init(&folder, &arguments.replace("desk@", "desk:hunter2@")));
+    assert!(!is_made && why.contains("PGPASSWORD") && !why.contains("hunter2"), "{why}");
     let said = succeeds(init(&folder, arguments).env("PGPASSWORD", "a&\""));
     assert!(!said.contains("Onboarding is off") && !said.contains("postgres"), "{said}");
     let config = Config::load(&folder.join("node.toml")).unwrap();
