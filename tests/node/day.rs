@@ -188,7 +188,9 @@ fn the_command_line_ends_and_starts_days() {
     assert_eq!(Broker::login(&node, "ALFA01").client.session(), second);
 
     let mut wrong = rialto();
-    wrong.args(["market", "day-end", "--port", "OPER01", "--secret", "WRONG", "--admin"]);
+    let secrets = node.site.secrets().with_extension("wrong");
+    fs::write(&secrets, "OPER01 WRONG\n").unwrap();
+    wrong.args(["market", "day-end", "--port", "OPER01", "--secrets"]).arg(secrets).arg("--admin");
     run(wrong.arg(node.site.admin.to_string())).must_fail_with("login refused");
     node.stop_in_order();
 }

@@ -251,7 +251,7 @@ impl Local {
         }
         print_row(&format!("  files  {}", self.dir.display()));
         let order = format!(
-            "  try    rialto client --connect {ouch} --user {user} --secret {secret} 'buy 100 {} market'",
+            "  try    RIALTO_SECRET={secret} rialto client --connect {ouch} --user {user} 'buy 100 {} market'",
             market.first_symbol
         );
         println!("{}", wrapped_command(&order, MARGIN));

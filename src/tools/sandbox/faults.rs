@@ -95,7 +95,7 @@ pub(super) struct FaultArgs {
 pub(super) fn request(args: &FaultArgs) -> Result<()> {
     let secret = args.secret.clone().or_else(|| env::var("RIALTO_SECRET").ok());
     let secret =
-        secret.ok_or_else(|| "give the sandbox's secret for faults by --secret".to_owned())?;
+        secret.ok_or_else(|| "give the sandbox's secret for faults in RIALTO_SECRET".to_owned())?;
     let words = match &args.fault {
         Fault::Drop { datagrams } => format!("drop {datagrams}"),
         Fault::Cut { port } => format!("cut {port}"),

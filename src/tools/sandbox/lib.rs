@@ -55,8 +55,8 @@ const CONTROL_PORT: (u16, u16) = (9_009, 9);
     rialto sandbox --rate 0 --listen 0.0.0.0         empty books, open to other hosts\n  \
     rialto sandbox --market market.toml --port-base 0\n  \
     rialto sandbox --replay day.itch.gz --speed 10\n  \
-    rialto sandbox fault --secret SECRET cut USER\n  \
-    rialto sandbox fault --secret SECRET phase closing-auction\n\n\
+    RIALTO_SECRET=SECRET rialto sandbox fault cut USER\n  \
+    RIALTO_SECRET=SECRET rialto sandbox fault phase closing-auction\n\n\
     It prints its addresses and credentials, then `ready`, and runs until SIGINT or SIGTERM. \
     Nothing is encrypted. docs/connecting/sandbox.md has the accounts and the faults.")]
 pub struct Args {

@@ -42,14 +42,11 @@ pub(super) struct Operator {
     config: Option<PathBuf>,
     /// The administrative port's name. A host of a venue needs none: the command then logs in
     /// with the cluster key.
-    #[arg(long, value_name = "NAME", requires = "credentials")]
+    #[arg(long, value_name = "NAME", requires = "secrets")]
     port: Option<String>,
     /// The file with the port's secret, as `rialto run --secrets` wrote it.
-    #[arg(long, value_name = "FILE", group = "credentials", requires = "port")]
+    #[arg(long, value_name = "FILE", requires = "port")]
     secrets: Option<PathBuf>,
-    /// The port's secret itself.
-    #[arg(long, group = "credentials", requires = "port")]
-    secret: Option<String>,
     /// The request's number, which must be above all earlier ones; by default taken from the clock.
     /// To repeat a command whose answer was lost, give the same number: it is carried out only
     /// once.
@@ -108,11 +105,8 @@ impl Operator {
         let service = config.as_ref().and_then(Config::service);
         let listens = service.map(|service| SocketAddr::V4(service.admin.listen));
         let admin = self.admin.or(listens).unwrap_or(ADMIN_DEFAULT);
-        let secret = match (&self.secret, &self.secrets) {
-            (Some(secret), _) => secret.clone(),
-            (None, Some(path)) => secret_in(path, port)?,
-            (None, None) => String::new(),
-        };
+        let secret = self.secrets.as_ref().map(|path| secret_in(path, port)).transpose()?;
+        let secret = secret.unwrap_or_default();
         let credentials = Credentials::new(port, &secret).ok_or(AdminError::Credentials)?;
         let login = |at| SessionClient::login(at, credentials, session, sequence, ANSWER_TIMEOUT);
         match config.filter(|_| self.admin.is_none()) {

@@ -42,7 +42,8 @@ pub struct Args {
     /// The port to log in as.
     #[arg(long, value_name = "NAME")]
     user: String,
-    /// The port's secret; without it and --secrets, the variable `RIALTO_SECRET` is read.
+    /// The port's secret, for a test venue: other users of this host can read it here. Without it
+    /// and --secrets, the variable `RIALTO_SECRET` is read.
     #[arg(long)]
     secret: Option<String>,
     /// The file with the port's secret, as `rialto run --secrets` wrote it.
@@ -150,7 +151,7 @@ fn credentials(args: &Args) -> Result<Credentials, CliError> {
     let given = args.secret.clone().or(from_file.transpose()?);
     let secret = given.or_else(from_environment).ok_or_else(|| {
         invalid(format!(
-            "no secret: give --secret or --secrets, or set the variable {SECRET_VARIABLE}"
+            "no secret: name its file with --secrets, or set the variable {SECRET_VARIABLE}"
         ))
     })?;
     Credentials::new(&args.user, &secret).ok_or_else(|| {

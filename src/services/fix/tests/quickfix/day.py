@@ -74,7 +74,7 @@ class Broker(fix.Application):
 path, password = sys.argv[1:]
 settings = fix.SessionSettings(path)
 broker = Broker(password)
-initiator = fix.SocketInitiator(broker, fix.FileStoreFactory(settings), settings, fix.FileLogFactory(settings))
+initiator = fix.SocketInitiator(broker, fix.FileStoreFactory(settings), settings)
 initiator.start()
 broker.logged_on.wait()
 print("logged on", flush=True)
