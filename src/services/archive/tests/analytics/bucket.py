@@ -9,13 +9,13 @@ NAME = "rialto"
 
 
 class Bucket(ThreadingHTTPServer):
-    """A copy of the Parquet files of an archive. Keys begin with the name of its folder."""
+    """A copy of the tables and manifests of an archive. Keys begin with its folder's name."""
 
     request_queue_size = 128
 
     def __init__(self, folder: Path) -> None:
         super().__init__(("127.0.0.1", 0), Request)
-        files = sorted(folder.glob("*/*.parquet"))
+        files = sorted([*folder.glob("*/*.parquet"), *folder.glob("*/manifest.json")])
         self.objects = {str(file.relative_to(folder.parent)): file.read_bytes() for file in files}
         self.endpoint = f"http://127.0.0.1:{self.server_port}"
         # The keys of the objects that were downloaded.
