@@ -67,7 +67,7 @@ fn every_report_agrees(database: &Location) {
             "audit" => report.audit(),
             "cash" | "positions" | "fees" => report.balances(),
             "statement" => report.statements(),
-            "tax" => report.tax(),
+            "tax" => report.tax(&format!("--logs={}", scratch.logs().display())),
             "self-trades" => report.self_trades(),
             "order-ratios" => report.order_ratios(),
             "price-moves" => report.price_moves(),
@@ -342,9 +342,10 @@ impl Report<'_> {
         }
     }
 
-    fn tax(&self) {
+    fn tax(&self, logs: &str) {
         for (account, currency) in [1, 2, 3].into_iter().flat_map(|it| [(it, 1), (it, 2)]) {
-            let (cash, mut rows) = ((currency, 0), self.rows(&format!("--account {account}")));
+            let cash = (currency, 0);
+            let mut rows = self.rows(&format!("--account {account} {logs}"));
             rows.retain(|row| row["currency"] == self.facts.name(cash, 0));
             let sum = |column| rows.iter().map(|row| row[column].as_i64().unwrap()).sum::<i64>();
             let own =

@@ -4,6 +4,7 @@
 
 mod answers;
 mod archived;
+mod completeness;
 mod connections;
 mod databases;
 mod following;

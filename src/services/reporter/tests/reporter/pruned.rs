@@ -319,7 +319,8 @@ fn other_firms_keep_their_trades_and_supervision_and_the_error_loads_their_order
     execute(database, WITHOUT_OTHERS_LOTS);
     let from = format!("--from={}", history.last_date());
     let tax = |database| {
-        exit_of(program().args(["tax", "--account=2", &from, "--database", &address(database)]))
+        let words = ["tax", "--account=2", &from, "--database", &address(database), "--logs"];
+        exit_of(program().args(words).arg(scratch.logs()))
     };
     let (new, whole, error) =
         (Location::File(scratch.join("NEW")), scratch.sqlite(), tax(database).1);

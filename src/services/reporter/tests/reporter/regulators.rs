@@ -151,11 +151,11 @@ fn a_gap_in_the_events_of_an_order_stops_the_export_and_is_named() {
     let export = || {
         let mut command = program();
         command.args(["regulators", "--date", "2026-11-23", "--database", &address(&database)]);
-        exit_of(command.arg("--out").arg(&out))
+        exit_of(command.arg("--logs").arg(scratch.logs()).arg("--out").arg(&out))
     };
     must_end(&export(), 1, "rialto report run makes it");
     catch_up(&scratch, &database);
-    must_end(&export(), 1, "no such trading day has ended here");
+    must_end(&export(), 1, "a session of 2026-11-23 has not ended in it");
     exchange.end_day();
     catch_up(&scratch, &database);
 
