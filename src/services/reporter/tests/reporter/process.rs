@@ -144,9 +144,16 @@ fn bad_input_is_refused_with_its_remedy_and_changes_nothing() {
         must_end(&ended, 1, "its schema is version 1000, and this program knows none after");
     }
     // No server at this address.
-    let (status, text) = once(&scratch, "postgres://me:secret@127.0.0.1:1/none");
-    assert_eq!(status, Some(1));
-    assert!(text.contains("check that the server runs") && !text.contains("secret"), "{text}");
+    let url = "postgres://me:secret@127.0.0.1:1/none";
+    let logs = format!("--logs={}", scratch.logs().display());
+    for words in [&["run", "--once", &logs][..], &["trades"]] {
+        let (status, text) = exit_of(program().args(words).env("RIALTO_DATABASE", url));
+        assert_eq!(status, Some(1));
+        assert!(text.contains("check that the server runs") && !text.contains("secret"), "{text}");
+    }
+    let refused = once(&scratch, url);
+    must_end(&refused, 1, "put the URL into RIALTO_DATABASE");
+    assert!(!refused.1.contains("secret"), "{}", refused.1);
 }
 
 /// More than any other exchange here did.
