@@ -1,5 +1,6 @@
 //! Tests the program: its output, and what remains after a full disk or `kill -9`.
 
+use std::os::unix::fs::MetadataExt as _;
 use std::process::{Command, Stdio};
 use std::thread;
 use std::time::Duration;
@@ -42,6 +43,18 @@ fn the_program_reports_archived_days_and_later_nothing_new() {
         assert!(text.starts_with("verified: "), "{text}");
     }
     must_end(&exit_of(program().arg("verify").arg(scratch.logs())), 1, "no archive here");
+}
+
+#[test]
+fn other_users_cannot_read_an_archive_whatever_the_umask() {
+    let (scratch, _exchange) = ended_day(0);
+    let archiver = eod(&scratch);
+    let mut shell = Command::new("sh");
+    shell.args(["-c", r#"umask 0; exec "$@""#, "sh"]).arg(archiver.get_program());
+    must_end(&exit_of(shell.args(archiver.get_args())), 0, "archived and verified");
+    let day = scratch.archive_of("2611230001");
+    assert_eq!(day.metadata().unwrap().mode() & 0o777, 0o750);
+    assert_eq!(day.join("trades-0000.parquet").metadata().unwrap().mode() & 0o777, 0o640);
 }
 
 #[test]

@@ -1,7 +1,7 @@
 //! Tests the program: killed at any moment, with a server that crashes, and with bad input.
 
 use std::fs;
-use std::os::unix::fs::FileExt as _;
+use std::os::unix::fs::{FileExt as _, MetadataExt as _};
 use std::process::Command;
 use std::thread;
 use std::time::Duration;
@@ -161,6 +161,17 @@ fn eventful_day_of_another_kind(exchange: &mut Exchange) {
     for amount in 1..200 {
         exchange.transfer(2, "USD", amount);
     }
+}
+
+#[test]
+fn other_users_cannot_read_a_database_whatever_the_umask() {
+    let (scratch, _exchange) = ended_day(0);
+    let file = scratch.join("report.db");
+    let mut reporter = run(&scratch, file.to_str().unwrap());
+    let mut shell = Command::new("sh");
+    shell.args(["-c", r#"umask 0; exec "$@""#, "sh"]).arg(reporter.get_program());
+    must_end(&exit_of(shell.args(reporter.arg("--once").get_args())), 0, "");
+    assert_eq!(file.metadata().unwrap().mode() & 0o777, 0o640);
 }
 
 #[test]
