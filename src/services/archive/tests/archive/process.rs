@@ -114,3 +114,12 @@ fn kill_9_at_any_moment_leaves_a_complete_archive_or_none() {
     assert_eq!(scratch.names(), ["2611230001"]);
     verify(&whole).unwrap();
 }
+
+#[test]
+fn a_directory_without_a_finished_day_does_not_verify() {
+    let scratch = Scratch::in_memory();
+    for directory in [scratch.archives(), scratch.archives().join(".open")] {
+        std::fs::create_dir(directory).unwrap();
+        must_end(&exit_of(program().arg("verify").arg(scratch.archives())), 1, "no archive here");
+    }
+}
