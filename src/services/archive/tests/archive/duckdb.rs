@@ -33,3 +33,25 @@ fn duckdb_finds_the_same_trades() {
     let expected = format!("{} {quantity} {notional} ACME 2026-11-23\n", trades.len());
     assert_eq!(text, expected);
 }
+
+#[test]
+fn a_view_shows_the_session_after_a_missing_day() {
+    const PACKAGE: &str = env!("CARGO_MANIFEST_DIR");
+    let program = "import sys, duckdb\n\
+                   duckdb.execute('SET autoinstall_known_extensions = false')\n\
+                   duckdb.execute(f\"CREATE MACRO archive_root() AS '{sys.argv[1]}'\")\n\
+                   duckdb.execute(open(sys.argv[2]).read())\n\
+                   print(duckdb.sql('SELECT session, problem FROM missing_days').fetchall())";
+    let scratch = rialto_site::Scratch::in_memory();
+    let archive = scratch.join("archive");
+    let released = format!("{PACKAGE}/../../../tests/released/format-5/archive");
+    rialto_site::succeeds(Command::new("cp").args(["-r", &released]).arg(&archive));
+    let missing = || {
+        let mut python = Command::new(PYTHON);
+        python.args(["-c", program]).arg(&archive).arg(format!("{PACKAGE}/views/duckdb.sql"));
+        exit_of(&mut python).1
+    };
+    assert_eq!(missing(), "[]\n");
+    std::fs::remove_dir_all(archive.join("2612310002")).unwrap();
+    assert_eq!(missing(), "[('2612310003', 'the day before it is missing')]\n");
+}
