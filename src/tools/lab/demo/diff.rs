@@ -61,6 +61,9 @@ fn difference(args: &Args) -> io::Result<Option<Difference>> {
         line += 1;
         let (left, right) = (left.next().transpose()?, right.next().transpose()?);
         match (left, right) {
+            (None, None) if line == 1 => {
+                return Err(io::Error::other("both files are empty, so neither is a dump"));
+            }
             (None, None) => return Ok(None),
             (left, right) if left == right => {}
             (left, right) => return Ok(Some(Difference { line, left, right })),
@@ -104,6 +107,12 @@ mod tests {
     #[test]
     fn a_dump_cut_short_differs() {
         assert_eq!(compare("a\nb\nc\n", "a\nb\n").unwrap(), "line 3:\n< c\n> (ends here)");
+    }
+
+    #[test]
+    fn two_empty_files_are_no_equal_dumps() {
+        let args = Args { left: "/dev/null".into(), right: "/dev/null".into() };
+        assert!(difference(&args).unwrap_err().to_string().starts_with("both files are empty"));
     }
 
     #[test]
