@@ -9,6 +9,7 @@
 
 pub mod clients;
 pub mod copies;
+pub mod exposure;
 pub mod files;
 pub mod founding;
 pub mod host_files;

@@ -181,6 +181,8 @@ enum Route {
     Directly(Instant),
     /// To each host, and the log has said so.
     Warned,
+    /// To each host, and never through the stream: see [`AeronTransport::unicast_only`].
+    UnicastOnly,
 }
 
 #[derive(Debug)]
@@ -251,6 +253,14 @@ impl AeronTransport {
             transport.join(host, address)?;
         }
         Ok(transport)
+    }
+
+    /// Makes the transport send each payload to each host directly. It still receives the
+    /// streams of other hosts.
+    #[must_use]
+    pub fn unicast_only(mut self) -> Self {
+        self.route = Route::UnicastOnly;
+        self
     }
 
     /// Adds the streams from and to one peer.
@@ -459,7 +469,7 @@ impl AeronTransport {
                      and that the switch passes its group and the address after it"
                 );
             }
-            Route::Directly(_) | Route::Warned => {}
+            Route::Directly(_) | Route::Warned | Route::UnicastOnly => {}
         }
     }
 
@@ -511,7 +521,8 @@ impl Transport for AeronTransport {
         self.has_unsent = true;
         // While the stream holds a payload back, it gets no other payloads. Each would arrive
         // twice, and slow hosts would have to read both copies.
-        if self.sending.position() >= self.held_back
+        if self.route != Route::UnicastOnly
+            && self.sending.position() >= self.held_back
             && let Ok(position) = offer(&self.payload, message)
         {
             self.counters.published += 1;

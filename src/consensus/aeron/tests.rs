@@ -173,6 +173,16 @@ fn all_is_heard(cluster: &mut Cluster) {
 }
 
 #[test]
+fn a_host_that_sends_only_unicast_puts_no_payload_into_the_group() {
+    let mut cluster = Cluster::new(3, 26_941, group(26_940));
+    let first = cluster.hosts.remove(0);
+    cluster.hosts.insert(0, first.unicast_only());
+    cluster.publish(&mut 0);
+    let counters = cluster.hosts[0].counters();
+    assert_eq!((counters.published, counters.published_directly), (0, 1));
+}
+
+#[test]
 fn multicast_payloads_reach_all_hosts_and_messages_one() {
     all_is_heard(&mut Cluster::new(3, 26_811, group(26_810)));
 }

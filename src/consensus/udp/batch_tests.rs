@@ -113,6 +113,23 @@ fn a_published_message_leaves_once_for_all_hosts_that_receive_the_group() {
 }
 
 #[test]
+fn a_host_that_sends_only_unicast_still_receives_the_group() {
+    let place = Hosts::at(26_734);
+    let [one, two] = [1, 2].map(|host| place.start(host, Some(place.group)));
+    let mut hosts = [one, two.unicast_only()];
+    confirm(&mut hosts, Nanos::SECOND, 1);
+    hosts[0].publish(b"to the group");
+    hosts[0].flush();
+    assert_eq!(receive(&mut hosts[1], 1), [(1, b"to the group".to_vec())]);
+
+    hosts[1].publish(b"to each host");
+    assert!(hosts[1].batch.parcels().all(|(to, _)| to != place.group));
+    hosts[1].flush();
+    assert_eq!(receive(&mut hosts[0], 1), [(2, b"to each host".to_vec())]);
+    assert_eq!(hosts.each_ref().map(|host| host.batch_counters().multicasts), [1, 0]);
+}
+
+#[test]
 fn a_host_without_the_group_gets_a_copy_and_no_unknown_datagram() {
     let place = Hosts::at(26_715);
     let [one, two] = [1, 2].map(|host| place.start(host, Some(place.group)));

@@ -80,6 +80,11 @@ impl Group {
         Self { address, probe: RandomState::new().hash_one(address), next_at: Nanos::ZERO }
     }
 
+    /// Ends the probes. No peer is then confirmed, so nothing is sent to the group.
+    pub(super) const fn stop_probes(&mut self) {
+        self.next_at = Nanos::MAX;
+    }
+
     /// The next probe, if it is due. It begins an interval.
     pub(super) fn due(&mut self, now: Nanos) -> Option<Signal> {
         if now < self.next_at {

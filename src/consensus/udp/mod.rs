@@ -188,6 +188,16 @@ impl<W: Wire> UdpTransport<W> {
         })
     }
 
+    /// Makes a new transport publish by unicast alone. It still receives the group.
+    #[must_use]
+    pub fn unicast_only(mut self) -> Self {
+        assert_eq!(self.group_hosts(), 0, "no peer is confirmed before the first probe");
+        if let Some(group) = &mut self.group {
+            group.stop_probes();
+        }
+        self
+    }
+
     /// Adds a peer, or changes the address of the peer with this number.
     ///
     /// # Errors

@@ -12,6 +12,7 @@ use rialto_config::{ClusterTransport, Config, Peer, Replication};
 use rialto_consensus::aeron::{AeronConfig, AeronTransport, PayloadStream};
 use rialto_consensus::udp::{BatchCounters, Sockets, UdpConfig, UdpTransport, Wire};
 use rialto_consensus::{PayloadMode, Transport};
+use rialto_control_plane::exposure::ExposedGroup;
 #[cfg(feature = "aeron")]
 use rialto_net::aeron::Driver;
 use rialto_protocol::types::Nanos;
@@ -19,6 +20,7 @@ use rialto_protocol::types::Nanos;
 use rialto_runtime::agent::AgentError;
 use rialto_runtime::agent::{WorkResult, steady_time};
 use rialto_runtime::counters::{CounterBlock, CounterFile, CounterSet as _, counter_set};
+use tracing::warn;
 
 #[cfg(feature = "dpdk")]
 use super::port::{self, PortWire};
@@ -276,13 +278,30 @@ fn over_udp(
     #[cfg(feature = "dpdk")]
     if let Some(port) = port::open(config, *hosts.bind.ip())? {
         let wire = PortWire::new(port, hosts.bind, path.group);
-        return Ok(Box::new(UdpTransport::over(wire, hosts, path.group, published)?));
+        let link = UdpTransport::over(wire, hosts, path.group, published)?;
+        return Ok(guarded(config, link, UdpTransport::unicast_only));
     }
     let mut sockets = Sockets::bind(hosts)?;
     if let Some(group) = path.group {
         sockets.join(group, path.ttl);
     }
-    Ok(Box::new(UdpTransport::over(sockets, hosts, path.group, published)?))
+    let link = UdpTransport::over(sockets, hosts, path.group, published)?;
+    Ok(guarded(config, link, UdpTransport::unicast_only))
+}
+
+/// Restricts a transport to unicast if clients could join its group. It goes on receiving the
+/// group, to which a leader of an earlier release still sends.
+fn guarded<T: PeerTransport + 'static>(
+    config: &Config,
+    link: T,
+    unicast_only: fn(T) -> T,
+) -> Box<dyn PeerTransport> {
+    let Some(exposed) = ExposedGroup::find(config) else { return Box::new(link) };
+    warn!(
+        "{exposed}, so this host sends commands by unicast: for multicast, give replication a \
+         network of its own with cluster.network"
+    );
+    Box::new(unicast_only(link))
 }
 
 #[cfg(feature = "aeron")]
@@ -323,7 +342,9 @@ fn over_aeron(
         let start = |directory: &_, bytes, silence| {
             Driver::start_over((port, descriptors), directory, bytes, silence)
         };
-        return Ok(Box::new(AeronTransport::new(&settings, election, start)?));
+        let link = AeronTransport::new(&settings, election, start)?;
+        return Ok(guarded(config, link, AeronTransport::unicast_only));
     }
-    Ok(Box::new(AeronTransport::new(&settings, election, Driver::start)?))
+    let link = AeronTransport::new(&settings, election, Driver::start)?;
+    Ok(guarded(config, link, AeronTransport::unicast_only))
 }

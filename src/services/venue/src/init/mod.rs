@@ -10,6 +10,7 @@ use std::path::PathBuf;
 
 use rialto_config::venue::Endpoint;
 use rialto_config::{Config, Durability};
+use rialto_control_plane::exposure::ExposedGroup;
 use rialto_control_plane::founding::{SECRETS_FILE, STAFF, found, tokens};
 use rialto_control_plane::host_files::Place;
 use rialto_manual::help::{wrapped, wrapped_command};
@@ -52,7 +53,7 @@ pub(crate) struct Args {
     #[arg(long, value_name = "DEVICE@NETWORK/BITS", requires = "hosts")]
     cluster_dpdk: Option<ClusterCard>,
     /// How commands reach the other hosts. Aeron uses multicast, and also carries a line of the
-    /// feed [default: udp].
+    /// feed. Multicast needs a network without clients [default: udp].
     #[arg(long, value_parser = ["udp", "udp-multicast", "aeron"], requires = "hosts")]
     transport: Option<String>,
     /// The PostgreSQL database for applications, which a cluster needs for onboarding. A password
@@ -110,6 +111,14 @@ pub(crate) fn run(args: &Args) -> Result<(), Failure> {
     let is_trial = args.hosts.iter().chain(&args.address).all(Ipv4Addr::is_loopback);
     if !is_trial || args.hosts.len() <= 1 {
         settings += &sizing::placement(rialto_node::physical_cores(), is_trial, &settings.parse()?);
+    }
+    let plan = args.place.plan(1, &settings, None).map_err(|error| blame_settings(args, error))?;
+    if let Some(exposed) = ExposedGroup::find(&plan.config) {
+        return Err(format!(
+            "{exposed}: use --transport udp without cluster.group, or keep --hosts or \
+             --cluster-dpdk in another network than --address and --dpdk"
+        )
+        .into());
     }
     let founded = found(&args.place, &settings, &args.market, &file.text, &args.staff);
     let config = founded.map_err(|error| blame_settings(args, error))?;
