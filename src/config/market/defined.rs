@@ -201,6 +201,17 @@ impl Defined {
         self.ports.contains_key(&port.upper())
     }
 
+    /// The firm of a port.
+    #[must_use]
+    pub fn firm_of(&self, port: PortName) -> Option<&FirmDefined> {
+        self.firms.get(&self.ports.get(&port.upper())?.firm)
+    }
+
+    /// The names of a firm's ports, of all kinds.
+    pub fn ports_of(&self, firm: FirmCode) -> impl Iterator<Item = PortName> {
+        self.ports.iter().filter(move |(_, port)| port.firm == firm).map(|(name, _)| *name)
+    }
+
     /// Whether the port exists, and takes administrative commands.
     #[must_use]
     pub fn is_admin_port(&self, port: PortName) -> bool {

@@ -69,7 +69,7 @@ fn the_example_becomes_commands_that_define_before_use() {
                         (transfer.asset.text().as_str(), transfer.amount),
                         (
                             "USD",
-                            if transfer.account.0 == 9002 { 1_000_000_000 } else { 10_000_000_000 }
+                            if transfer.account.0 > 5000 { 1_000_000_000 } else { 10_000_000_000 }
                         )
                     );
                 }
@@ -77,11 +77,11 @@ fn the_example_becomes_commands_that_define_before_use() {
             other => panic!("{other:?}"),
         }
     }
-    assert_eq!(kinds.iter().collect::<String>(), "CFFFIIIAAAASSSPPP$$LLLLLLLTTTTTTTTT");
-    assert_eq!(references.len(), 9);
+    assert_eq!(kinds.iter().collect::<String>(), "CFFFFIIIAAAAASSSPPP$$LLLLLLLTTTTTTTTTT");
+    assert_eq!(references.len(), 10);
     assert_eq!(
         market.summary(),
-        "1 currencies, 3 firms, 3 instruments, 4 accounts, 3 ports, 2 fees, 7 limits, 9 opening \
+        "1 currencies, 4 firms, 3 instruments, 5 accounts, 3 ports, 2 fees, 7 limits, 10 opening \
          balances"
     );
 }
@@ -89,7 +89,7 @@ fn the_example_becomes_commands_that_define_before_use() {
 #[test]
 fn a_market_larger_than_the_node_is_refused() {
     let market = parse(EXAMPLE).unwrap();
-    let enough = Capacity { orders: 1024, ports: 3, accounts: 4, instruments: 3 };
+    let enough = Capacity { orders: 1024, ports: 3, accounts: 5, instruments: 3 };
     assert!(market.fits_capacity(&enough).is_ok());
     let error =
         market.fits_capacity(&Capacity { instruments: 2, ..enough }).unwrap_err().to_string();
@@ -102,12 +102,12 @@ fn a_market_larger_than_the_node_is_refused() {
     let more_firms = (0..4_096).map(|n| format!("[[firm]]\ncode = \"{n:04}\"\n"));
     let market = parse(&[EXAMPLE, &more_firms.collect::<String>()].concat()).unwrap();
     let error = market.fits_capacity(&enough).unwrap_err().to_string();
-    assert_eq!(error, "market.toml: firm = [4099 tables]: must be at most 4096");
+    assert_eq!(error, "market.toml: firm = [4100 tables]: must be at most 4096");
     let market = parse(&EXAMPLE.replace("open_orders_max = 0", "open_orders_max = 900")).unwrap();
     let error = market.fits_capacity(&enough).unwrap_err().to_string();
     assert_eq!(
         error,
-        "market.toml: firm = [1156 open orders]: the sum of open_orders_max must be at most the \
+        "market.toml: firm = [1284 open orders]: the sum of open_orders_max must be at most the \
          node's capacity.orders = 1024; a firm without that key counts as 128"
     );
 }
@@ -328,7 +328,7 @@ fn a_group_id_belongs_to_one_account_of_a_firm() {
     );
     assert_eq!(
         parse(&text).unwrap_err().to_string(),
-        "market.toml: account[5].group_id = 5: belongs to another account of the same firm"
+        "market.toml: account[6].group_id = 5: belongs to another account of the same firm"
     );
 }
 

@@ -340,7 +340,7 @@ fn an_account_in_use_gets_no_opening_balance() {
     all.retain(|command| !is_transfer(command));
     let mut world = World::new();
     world.give(&all);
-    assert_eq!(plan(&example, &world.defined).changes().len(), 9);
+    assert_eq!(plan(&example, &world.defined).changes().len(), 10);
     let deposit = Transfer {
         header: CommandHeader::internal::<Transfer>(Nanos(1)),
         reference: 77,
@@ -352,9 +352,10 @@ fn an_account_in_use_gets_no_opening_balance() {
     };
     world.give(&[deposit.lines().to_vec()]);
     let left = shown(&plan(&example, &world.defined));
-    assert_eq!(left.len(), 5);
+    assert_eq!(left.len(), 6);
     assert!(left[..4].iter().all(|change| change.contains("of account 2001")), "{left:?}");
     assert!(left[4].contains("of account 9002"), "{left:?}");
+    assert!(left[5].contains("of account 5001"), "{left:?}");
 }
 
 /// Starts or ends a trading day.

@@ -1,13 +1,15 @@
-//! The checks of the market file, of the reported firms, and of the corporate actions that wait.
+//! The checks of the market file, of the API's firm and the reported firms, and of the corporate
+//! actions that wait.
 
 use std::path::Path;
 
 use rialto_admin::market::{FRACTIONS_REMEDY, waiting_actions};
 use rialto_config::Config;
-use rialto_config::market::{Market, Outline};
+use rialto_config::market::{Defined, Market, Outline};
+use rialto_config::venue::Program;
 use rialto_control_plane::market::{calendar, read_defined};
 use rialto_node::checks::{Finding, Level, Question};
-use rialto_protocol::types::FirmCode;
+use rialto_protocol::types::{FirmCode, SelfMatchKey};
 
 /// Tables and actions that are named.
 const NAMED_MAX: usize = 5;
@@ -55,7 +57,36 @@ pub(super) fn findings(config: &Config, node_file: &Path) -> Vec<Finding> {
             }
         }
     }
+    all.extend(api_firm(config, &defined));
     all
+}
+
+/// Warns if a broker can reach the accounts of the API's customers, or if a customer can trade with
+/// itself.
+fn api_firm(config: &Config, defined: &Defined) -> Option<Finding> {
+    let port = config.venue().filter(|venue| venue.runs(Program::Api))?.api.port?;
+    let firm = defined.firm_of(port)?;
+    let code = firm.code;
+    let warning = |text, remedy| Finding {
+        check: "customers",
+        question: Question::Host,
+        level: Level::Warning,
+        text,
+        remedy: Some(remedy),
+    };
+    let others: Vec<_> = defined.ports_of(code).filter(|other| *other != port).collect();
+    if !others.is_empty() {
+        return Some(warning(
+            format!("other ports of {code} reach the API's customers: {}", some(&others)),
+            "follow \"Moving the API to its own firm\" in docs/reference/companions.md",
+        ));
+    }
+    (firm.self_match_key == SelfMatchKey::None.byte()).then(|| {
+        warning(
+            format!("a customer of the API's firm {code} can trade with itself"),
+            "give the firm self_match = \"account\", and apply the market file between two days",
+        )
+    })
 }
 
 pub(super) fn some(items: &[impl ToString]) -> String {

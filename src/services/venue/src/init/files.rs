@@ -8,24 +8,25 @@ use std::path::Path;
 use rialto_config::market::Market;
 use rialto_config::venue::Endpoint;
 use rialto_control_plane::host_files::{named, network_of};
-use toml_edit::{Array, DocumentMut, InlineTable, Item, TableLike, Value};
+use toml_edit::{Array, DocumentMut, Item, TableLike, Value};
 
 use super::Args;
+use super::api_firm::ApiFirm;
 use crate::Failure;
 
 /// The port of the market through which the API trades.
-const API_PORT: &str = "API";
+pub(super) const API_PORT: &str = "API";
 
 /// The user's market file, with the API's port.
 pub(super) struct MarketFile {
     pub(super) text: String,
-    has_api_port: bool,
+    pub(super) api_firm: ApiFirm,
     /// The ports that FIX sessions can use.
     sessions: Vec<String>,
 }
 
 /// The tables of a list, however the file writes it.
-fn tables<'a>(document: &'a DocumentMut, list: &str) -> Vec<&'a dyn TableLike> {
+pub(super) fn tables<'a>(document: &'a DocumentMut, list: &str) -> Vec<&'a dyn TableLike> {
     match document.get(list) {
         Some(Item::ArrayOfTables(tables)) => tables.iter().map(|table| table as _).collect(),
         Some(Item::Value(Value::Array(values))) => {
@@ -35,75 +36,27 @@ fn tables<'a>(document: &'a DocumentMut, list: &str) -> Vec<&'a dyn TableLike> {
     }
 }
 
-fn text<'a>(table: &'a dyn TableLike, key: &str) -> &'a str {
+pub(super) fn text<'a>(table: &'a dyn TableLike, key: &str) -> &'a str {
     table.get(key).and_then(Item::as_str).unwrap_or_default()
 }
 
 impl MarketFile {
-    /// A warning if the API's firm has other ports for orders.
-    pub(super) fn shared_firm(&self, api_port: &str) -> Option<String> {
-        let document: DocumentMut = self.text.parse().ok()?;
-        let ports =
-            tables(&document, "port").into_iter().filter(|it| text(*it, "kind") == "order_entry");
-        let (own, others): (Vec<_>, Vec<_>) =
-            ports.partition(|port| text(*port, "name").eq_ignore_ascii_case(api_port));
-        let firm = text(*own.first()?, "firm");
-        let other = others.into_iter().find(|port| text(*port, "firm") == firm)?;
-        Some(format!(
-            "Warning: the API shares the firm {firm} with the port {}, and reads all its\n\
-             orders. If that port is busy, give the API a firm of its own (--api-firm).",
-            text(other, "name")
-        ))
-    }
-
-    /// Reads and checks the file. Unless it has the API's port, adds one for `firm`.
+    /// Reads and checks the file, and gives it the API's port. `firm` is `--api-firm`.
     pub(super) fn read(path: &Path, firm: Option<&str>) -> Result<Self, Failure> {
         // The file needs no administrative port: a venue has its own.
         Market::load(path)?.defines_something()?;
-        let mut whole = rialto_text::file::read(path).map_err(named(path))?;
-        let mut document: DocumentMut = whole.parse()?;
-        let mut ports = tables(&document, "port");
-        let is_api = |port: &&dyn TableLike| text(*port, "name").eq_ignore_ascii_case(API_PORT);
-        let speaks_ouch50 = |port: &dyn TableLike| text(port, "protocol") != "ouch42";
-        let own = ports.iter().position(is_api).map(|at| ports.remove(at));
-        let sessions = ports.iter().filter(|port| text(**port, "kind") != "admin");
-        let sessions = sessions.filter(|port| speaks_ouch50(**port));
-        let sessions = sessions.map(|port| text(*port, "name").to_uppercase()).collect();
-        let path = path.display();
-        if let Some(own) = own {
-            let is_fit = text(own, "kind") == "order_entry" && text(own, "disconnect") == "keep";
-            if !is_fit || !speaks_ouch50(own) || firm.is_some_and(|firm| firm != text(own, "firm"))
-            {
-                return Err(format!(
-                    "{path}: the API trades through the port {API_PORT}, so that must be an OUCH \
-                     5.0 port for order entry with disconnect = \"keep\", of the firm of \
-                     --api-firm: change it, or give it another name"
-                )
-                .into());
-            }
-            return Ok(Self { text: whole, has_api_port: true, sessions });
-        }
-        let first = ports.iter().find(|port| text(**port, "kind") == "order_entry");
-        let Some(firm) = firm.or(first.map(|port| text(*port, "firm"))).map(str::to_owned) else {
-            return Ok(Self { text: whole, has_api_port: false, sessions });
+        let mut document: DocumentMut =
+            rialto_text::file::read(path).map_err(named(path))?.parse()?;
+        let takes_fix = |port: &&dyn TableLike| {
+            text(*port, "kind") != "admin"
+                && text(*port, "protocol") != "ouch42"
+                && !text(*port, "name").eq_ignore_ascii_case(API_PORT)
         };
-        let accounts = tables(&document, "account");
-        let account = accounts.into_iter().find(|account| text(*account, "firm") == firm);
-        let Some(account) = account.and_then(|account| account.get("number")?.as_integer()) else {
-            return Err(format!("--api-firm {firm}: {path} has no account of such a firm").into());
-        };
-        let keys = [("name", API_PORT), ("firm", &firm), ("kind", "order_entry")];
-        let mut port: InlineTable = keys.into_iter().chain([("disconnect", "keep")]).collect();
-        port.insert("default_account", account.into());
-        if let Some(ports) = document.get_mut("port").and_then(Item::as_array_mut) {
-            ports.push(port);
-            whole = document.to_string();
-        } else {
-            let comment =
-                "# The accounts of this firm trade through the API. Added by `rialto init`.";
-            write!(whole, "\n\n{comment}\n[[port]]\n{}", port.into_table())?;
-        }
-        Ok(Self { text: whole, has_api_port: true, sessions })
+        let ports = tables(&document, "port").into_iter().filter(takes_fix);
+        let sessions = ports.map(|port| text(port, "name").to_uppercase()).collect();
+        let api_firm = ApiFirm::install(&mut document, firm)
+            .map_err(|error| format!("{}: {error}", path.display()))?;
+        Ok(Self { text: document.to_string(), api_firm, sessions })
     }
 }
 
@@ -158,10 +111,8 @@ pub(super) fn node(args: &Args, market: &MarketFile) -> Result<String, Failure> 
          disk_percent = 50    # from then on, days that are archived leave the logs\n\
          \n[capacity]\naccounts = 32768\n",
     );
-    if market.has_api_port {
-        writeln!(text, "\n[api]\nport = \"{API_PORT}\"    # of the market file")?;
-        text.push_str("connections_max = 60000    # a stream and requests for 30,000 customers\n");
-    }
+    writeln!(text, "\n[api]\nport = \"{API_PORT}\"    # of the market file")?;
+    text.push_str("connections_max = 60000    # a stream and requests for 30,000 customers\n");
     for (index, port) in market.sessions.iter().enumerate() {
         let comment = "    # a broker logs on as comp_id, with its port's secret as the password";
         let comment = if index == 0 { comment } else { "" };

@@ -1,6 +1,7 @@
 //! `rialto init`: turns its options into the settings of a venue's first host, has [`found`] write
 //! them, and prints the next steps.
 
+mod api_firm;
 mod files;
 pub(crate) mod network;
 mod sizing;
@@ -8,7 +9,7 @@ mod sizing;
 use std::net::{Ipv4Addr, SocketAddrV4};
 use std::path::PathBuf;
 
-use rialto_config::venue::Endpoint;
+use rialto_config::venue::{Endpoint, Program};
 use rialto_config::{Config, Durability};
 use rialto_control_plane::exposure::ExposedGroup;
 use rialto_control_plane::founding::{SECRETS_FILE, STAFF, found, tokens};
@@ -60,9 +61,15 @@ pub(crate) struct Args {
     /// is taken from PGPASSWORD in the environment.
     #[arg(long, value_name = "URL")]
     applications: Option<String>,
-    /// The firm whose accounts trade through the API [default: that of the first order-entry port].
+    /// The firm whose accounts trade through the API. It must have no other port, and gets
+    /// self-match prevention [default: a firm without ports that has `self_match = "account"`, or
+    /// else RETL, which is created if needed].
     #[arg(long, value_name = "FIRM")]
     api_firm: Option<String>,
+    /// Accept an API firm with other ports, which then reach all customers' accounts, or without
+    /// self-match prevention.
+    #[arg(long)]
+    unsafe_api_firm: bool,
     /// The first staff, who have all scopes. Four-eyes approval needs two.
     #[arg(long, value_name = "NAME,...", value_delimiter = ',', value_parser = person)]
     #[arg(default_value = STAFF)]
@@ -119,6 +126,14 @@ pub(crate) fn run(args: &Args) -> Result<(), Failure> {
              --cluster-dpdk in another network than --address and --dpdk"
         )
         .into());
+    }
+    let serves_customers = plan.config.venue().is_some_and(|venue| venue.runs(Program::Api));
+    if let Some(flaw) = &file.api_firm.flaw
+        && serves_customers
+        && !args.unsafe_api_firm
+    {
+        let path = args.market.display();
+        return Err(format!("{path}: {flaw}, or accept this with --unsafe-api-firm").into());
     }
     let founded = found(&args.place, &settings, &args.market, &file.text, &args.staff);
     let config = founded.map_err(|error| blame_settings(args, error))?;
@@ -177,7 +192,9 @@ fn tell(args: &Args, config: &Config, market: &MarketFile) {
         row(format!("  feed      {group}, recovery at {requests}, snapshots at {snapshots}"));
     }
     println!("  FIX       {}", venue.public(Endpoint::Fix));
-    println!("  API       {api}://{}/", venue.public(Endpoint::Api));
+    let address = venue.public(Endpoint::Api);
+    let firm = &market.api_firm.code;
+    row(format!("  API       {api}://{address}/ for the accounts of the firm {firm}"));
     row(format!("  secrets   {data}/{SECRETS_FILE} for the brokers, {data}/staff for the staff"));
     println!("");
     say("Clients log in with these secrets. The venue cannot show them again. In production,\n\
@@ -186,17 +203,11 @@ fn tell(args: &Args, config: &Config, market: &MarketFile) {
     if let Some(found) = rialto_node::check_file_system(config) {
         say(&format!("Note: {};\n{}.", found.text, found.remedy.unwrap_or_default()));
     }
-    let shared = venue.api.port.and_then(|port| market.shared_firm(&port.text()));
-    for advice in
-        [sizing::idling(config), sizing::jumbo_frames(config), shared].into_iter().flatten()
-    {
+    for advice in [sizing::idling(config), sizing::jumbo_frames(config)].into_iter().flatten() {
         say(&advice);
     }
     if venue.applications.is_none() {
         say("Onboarding is off: a cluster keeps applications in PostgreSQL (venue.applications).");
-    }
-    if venue.api.port.is_none() {
-        println!("The API does not trade: the market has no order-entry port (api.port).");
     }
     let indented = |lines: &str| {
         lines.lines().for_each(|line| println!("{}", wrapped_command(&format!("  {line}"), 6)));

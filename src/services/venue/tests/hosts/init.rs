@@ -139,7 +139,7 @@ fn init_writes_short_files_keeps_secrets_private_and_says_what_comes_next() {
     assert!(text.lines().count() < 43 && !text.contains(first.to_str().unwrap()), "{text}");
     let config = Config::load(&first.join("node.toml")).unwrap();
     must_say(&text, &["election_ms = 500", "accounts = 32768", "connections_max = 60000"]);
-    must_say(&said, &["the API shares the firm ALFA with the port ALFA01"]);
+    must_say(&said, &["for the accounts of the firm RETL"]);
     let sessions = &config.venue().unwrap().fix.sessions;
     assert_eq!(sessions.iter().map(|s| &s.comp_id).collect::<Vec<_>>(), ["ALFA01", "BETA01"]);
     assert!(fs::read_to_string(first.join("market.toml")).unwrap().starts_with(SMALL_MARKET));
@@ -149,6 +149,16 @@ fn init_writes_short_files_keeps_secrets_private_and_says_what_comes_next() {
     for file in ["secrets.txt", "staff/admin1.secret", "control/cluster.key"] {
         assert_eq!(fs::metadata(first.join(file)).unwrap().permissions().mode() & 0o777, 0o600);
     }
+}
+
+#[test]
+fn the_doctor_warns_only_if_the_api_shares_its_firm() {
+    let plan = VenuePlan::new(1).only(&[Program::Api]);
+    let shared = Venue::start(&plan);
+    must_say(&shared.run(1, &["doctor"]).1, &["customers: ALFA01", "Moving the API"]);
+    let own = Venue::start(&plan.init_arguments(&["--api-firm", "RETL"]));
+    let (_, said) = own.run(1, &["doctor"]);
+    assert!(said.contains("this node serves") && !said.contains("customer"), "{said}");
 }
 
 #[test]
@@ -197,7 +207,9 @@ fn bad_input_gets_a_clear_error_and_changes_nothing() {
         ("--hosts 127.1.0.1 --address 127.1.0.1", "must not be the address of a host"),
         ("--hosts 127.1.0.1 --address 192.0.2.201", "does not fit the other addresses"),
         ("--hosts 127.1.0.1 --applications kyc.db", "must be postgres://"),
-        ("--api-firm NONE", "has no account of such a firm"),
+        ("--api-firm NONE", "has no such firm"),
+        ("--api-firm ALFA", "also has the port ALFA01"),
+        ("--api-firm XRLT", "--unsafe-api-firm"),
         ("--staff ann,Ann", "--staff has ann twice"),
         ("--port-base 80", "venue.port_base = 80"),
         ("--settings small.toml", "capacity.ports = 2"),

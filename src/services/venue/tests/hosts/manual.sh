@@ -91,7 +91,8 @@ set_clock 2026-11-20
         snapshots.every_commands = 5'
     blocks toml capacity | sed s/RETL/ALFA/
 } >settings.toml
-rialto init --market "$project/hwconfig/market-small.toml" --settings settings.toml
+rialto init --market "$project/hwconfig/market-small.toml" --settings settings.toml \
+    --api-firm ALFA --unsafe-api-firm
 cp -r /var/lib/rialto/{secrets.txt,staff} .
 
 # Root runs the first day itself, and its node is killed.

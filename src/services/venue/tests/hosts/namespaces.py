@@ -237,7 +237,7 @@ def main() -> None:
     for host in nodes:
         stat = on(host, ["rialto", "stat"])
         eventually("all vote", lambda stat=stat: re.search(r"replica\.voters +3\n", run(stat)))
-    new_key = on(2, ["rialto", "api", "key", "--account", "1001", "--scope", "trade"])
+    new_key = on(2, ["rialto", "api", "key", "--account", "5001", "--scope", "trade"])
     key = dict(
         re.findall(r"^(id|secret) +(\S+)", eventually("a key", lambda: run(new_key)), re.MULTILINE)
     )

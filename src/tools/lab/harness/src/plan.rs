@@ -175,6 +175,21 @@ impl VenuePlan {
         self
     }
 
+    /// Gives the API the firm of the first broker, unless the plan chooses one. Tests can then
+    /// reach one account over OUCH, FIX and REST.
+    pub(crate) fn api_firm_arguments(&self) -> Vec<String> {
+        let market: toml::Table = self.market.parse().unwrap_or_default();
+        let ports = market.get("port").and_then(toml::Value::as_array);
+        let port_with = |key: &str, text: &str| {
+            let mut ports = ports.into_iter().flatten();
+            ports.find(|port| port.get(key).and_then(toml::Value::as_str) == Some(text))
+        };
+        let is_chosen = port_with("name", "API").is_some()
+            || self.init_arguments.iter().any(|argument| argument.starts_with("--api-firm"));
+        let firm = port_with("kind", "order_entry").and_then(|port| port.get("firm")?.as_str());
+        firm.filter(|_| !is_chosen).map(|firm| format!("--api-firm={firm}")).into_iter().collect()
+    }
+
     /// Adds the keys of this plan to `config`. No other venue has the port of `feed`.
     pub(crate) fn configure(&self, mut config: NodeConfig, feed: SocketAddrV4) -> NodeConfig {
         config = config.with(&format!("node.host_checks = 'off'\nfeed.group = '{feed}'"));
