@@ -113,6 +113,9 @@ pub(super) fn node(args: &Args, market: &MarketFile) -> Result<String, Failure> 
     );
     writeln!(text, "\n[api]\nport = \"{API_PORT}\"    # of the market file")?;
     text.push_str("connections_max = 60000    # a stream and requests for 30,000 customers\n");
+    text.push_str(
+        "\n[desk]\nfour_eyes_keys = true    # no clerk alone gets a key that can trade\n",
+    );
     for (index, port) in market.sessions.iter().enumerate() {
         let comment = "    # a broker logs on as comp_id, with its port's secret as the password";
         let comment = if index == 0 { comment } else { "" };

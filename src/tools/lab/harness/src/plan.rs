@@ -198,6 +198,10 @@ impl VenuePlan {
             // Many nodes share a few cores, and most of them wait.
             config = config.with("placement.idle_sleep_us = 1000");
         }
+        if !self.is_bare {
+            // Most tests have one clerk admit a customer.
+            config = config.with("desk.four_eyes_keys = false");
+        }
         if self.hosts > 1 {
             config = config.with(&format!("cluster.election_ms = {ELECTION_MS}"));
         }
