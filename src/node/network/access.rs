@@ -188,7 +188,7 @@ impl Renewal {
         Ok(Self {
             path: entry.access_file.clone(),
             allow: entry.allow.clone(),
-            gateways: config.venue().map(Gateways::of).unwrap_or_default(),
+            gateways: config.venue().map(|venue| Gateways::of(config, venue)).unwrap_or_default(),
             rules: entry
                 .access_file
                 .as_deref()
@@ -206,11 +206,13 @@ impl Renewal {
 struct Gateways {
     /// The source addresses of their connections to order entry.
     addresses: Vec<Ipv4Addr>,
+    /// The addresses of all hosts of the cluster, which have equal access files.
+    hosts: Vec<Ipv4Addr>,
     fix_ports: Vec<PortName>,
 }
 
 impl Gateways {
-    fn of(venue: &Venue) -> Self {
+    fn of(config: &Config, venue: &Venue) -> Self {
         let entry = venue.own(Endpoint::OrderEntry);
         // This sends nothing: it asks the routing table.
         let socket = UdpSocket::bind((Ipv4Addr::UNSPECIFIED, 0));
@@ -221,7 +223,19 @@ impl Gateways {
         }
         let sessions = venue.fix.sessions.iter().filter(|_| venue.runs(Program::Fix));
         let ports = sessions.filter_map(|session| PortName::new(&session.port));
-        Self { addresses, fix_ports: ports.map(PortName::upper).collect() }
+        let peers = config.cluster().into_iter().flat_map(|cluster| &cluster.peers);
+        let hosts = peers.map(|peer| *peer.address.ip()).collect();
+        Self { addresses, hosts, fix_ports: ports.map(PortName::upper).collect() }
+    }
+
+    /// Whether a network names the venue's machines and no others.
+    fn is_venue_itself(&self, network: Ipv4Network) -> bool {
+        let address = network.address();
+        match network.prefix() {
+            8 => address.is_loopback(),
+            32 => self.addresses.contains(&address) || self.hosts.contains(&address),
+            _ => false,
+        }
     }
 
     /// Returns the rules that the gateways apply, and lets FIX log in to the ports that it judges.
@@ -239,11 +253,15 @@ impl Gateways {
         let mut theirs = AccessRules::default();
         theirs.block.clone_from(&rules.block);
         for (port, networks) in rules.ports.iter_mut().filter(|it| self.fix_ports.contains(it.0)) {
-            if let Some(address) = own_in(networks) {
-                warn!(
-                    %port, %address,
-                    "this entry of the access file admits the FIX gateway's own address, so it \
-                     restricts no FIX client: list only the broker's networks"
+            // Such an entry closes the port to OUCH clients. Applied to FIX, it would admit no
+            // broker at all.
+            let names_only_gateway =
+                own_in(networks).is_some() && networks.iter().all(|it| self.is_venue_itself(*it));
+            if names_only_gateway {
+                info!(
+                    %port,
+                    "this entry of the access file names only the venue itself, so the port takes \
+                     FIX clients alone, from the networks of its session"
                 );
             } else {
                 theirs.ports.insert(*port, networks.clone());

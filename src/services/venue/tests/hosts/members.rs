@@ -79,8 +79,13 @@ fn the_access_file_judges_the_clients_of_fix_and_rest() {
     assert_eq!(owner.ask(fix::buy("o1", 1, "24.00")).get(150), "0");
     drop(owner);
     fs::write(&file, "ports.ALFA01 = ['127.0.0.1']\n").unwrap();
-    wait_for("an entry for the gateway admits all", || log_on(&venue, 66));
-    eventually("the node warns", || venue.log_text(1).contains("restricts no FIX client"));
+    let mut broker =
+        wait_for("an entry of the gateway alone keeps FIX open", || log_on(&venue, 66));
+    // This network includes the gateway's address, 127.0.0.1.
+    fs::write(&file, "ports.ALFA01 = ['127.0.0.0/30']\n").unwrap();
+    broker.is_logged_out("access list");
+    assert!(log_on(&venue, 66).is_none());
+    wait_for("the owner logs on", || log_on(&venue, 2));
 }
 
 #[test]
