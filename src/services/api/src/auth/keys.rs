@@ -305,7 +305,11 @@ impl KeysFile {
                 keys.replace(loaded);
                 tracing::info!("{path}: reloaded {count} API keys");
             }
-            Err(error) => tracing::error!("{error}; the previous API keys stay in force"),
+            Err(error) => {
+                // The change may have been meant to revoke a key.
+                keys.replace(Contents::default());
+                tracing::error!("{error}; the file's API keys are disabled until it is valid");
+            }
         }
     }
 }
@@ -413,7 +417,7 @@ mod tests {
         let may_trade = || keys.caller(&grantor, HERE).map(|caller| caller.may_trade);
         for (text, expected) in [
             (valid.replace("trade", "read"), Ok(false)),
-            ("a broken file changes nothing".to_owned(), Ok(false)),
+            ("a broken file disables its keys".to_owned(), Err(Denial::KeyEnded)),
             (format!("{valid}\nnetworks = [\"192.0.2.0/24\"]"), Err(Denial::AddressNotAllowed)),
             (format!("{valid}\nsuspended = true"), Err(Denial::KeyEnded)),
             (valid.replace("c7", "c8"), Err(Denial::KeyEnded)),
@@ -436,11 +440,15 @@ mod tests {
     #[test]
     fn a_row_goes_before_the_file_and_keeps_the_clients_of_its_key() {
         let (file, keys) = (keys_file(&entry("a", SECRET)), Keys::default());
-        KeysFile::open(file.path(), &keys).unwrap();
+        let mut watched = KeysFile::open(file.path(), &keys).unwrap();
         let grantor = keys.get("a").unwrap().caller(HERE).unwrap().grantor;
         let may_trade = || keys.caller(&grantor, HERE).map(|caller| caller.may_trade);
         let mut row = ApiKey::new("a".to_owned(), SECRET.to_owned(), 1, false);
         keys.set_row("a", Some(&row));
+        assert_eq!(may_trade(), Ok(false));
+        fs::write(&file, "a broken file disables no row").unwrap();
+        watched.poll(&keys);
+        watched.poll(&keys);
         assert_eq!(may_trade(), Ok(false));
         keys.set_blocked(true);
         assert_eq!(may_trade(), Err(Denial::Blocked));

@@ -78,13 +78,18 @@ fn a_browser_that_signs_out_without_rights_does_not_get_them_back() {
 }
 
 #[test]
-fn a_broken_file_keeps_its_keys_and_a_deleted_one_ends_them() {
+fn a_broken_file_disables_its_keys_and_a_deleted_one_ends_them() {
     let site = ApiVenue::separate(&VenuePlan::bare_node());
     let (_, secret) = site.reader.key.clone().unwrap();
     let mut socket = subscribed(&site.reader, "orders");
     edit_keys(&site, &format!("{secret}\""), &secret);
-    eventually("it complains", || site.log().contains("previous API keys stay in force"));
+    assert_eq!(ending(&mut socket), "1008 KEY_ENDED");
+    assert_eq!(site.trader.get("/v1/account").problem(), (401, "UNKNOWN_KEY"));
+    eventually("it complains", || site.log().contains("API keys are disabled until it is valid"));
     assert!(!site.log().contains(&secret));
+    edit_keys(&site, &secret, &format!("{secret}\""));
+    eventually("the keys are back", || site.reader.get("/v1/account").status == 200);
+    let mut socket = subscribed(&site.reader, "orders");
     site.trader.post("/v1/order", &order("BUY", "1", "24.00"));
     assert_eq!(hear(&mut socket)["orders"][0]["status"], "NEW");
 
