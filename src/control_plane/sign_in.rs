@@ -44,6 +44,19 @@ pub fn origin(venue: &Venue) -> String {
     format!("{}://{host}:{}", if api.tls.is_some() { "https" } else { "http" }, address.port())
 }
 
+/// Advice for the operator if browsers cannot sign in at the venue's [`origin`].
+#[must_use]
+pub fn tls_advice(venue: &Venue) -> Option<&'static str> {
+    let api = &venue.api;
+    let is_local = venue.public(Endpoint::Api).ip().is_loopback();
+    let can_sign_in =
+        is_local || api.tls.is_some() || api.allow_plain_http || !api.trusted_proxies.is_empty();
+    (!can_sign_in).then_some(
+        "Customers cannot sign in or apply without HTTPS: set api.tls_certificate and api.tls_key, \
+         or api.trusted_proxies, or for an isolated network api.allow_plain_http.",
+    )
+}
+
 impl Token {
     /// `None` if the text is no token, or its time is over.
     #[must_use]

@@ -186,6 +186,7 @@ pub struct Api {
     /// The order-entry port through which it trades; its secret is derived from the cluster key.
     pub port: Option<PortName>,
     pub tls: Option<Certificate>,
+    pub allow_plain_http: bool,
     pub names: Vec<String>,
     pub rate: u32,
     pub connections_max: usize,

@@ -50,6 +50,7 @@ pub(crate) struct ApiTable {
     port: Option<String>,
     tls_certificate: Option<PathBuf>,
     tls_key: Option<PathBuf>,
+    allow_plain_http: bool,
     names: Vec<String>,
     rate: Option<u32>,
     connections_max: Option<usize>,
@@ -470,6 +471,7 @@ impl ApiTable {
         Ok(Api {
             port: self.port.map(|name| port_name(source, "api.port", &name)).transpose()?,
             tls: certificate(source, "api", (self.tls_certificate, self.tls_key))?,
+            allow_plain_http: self.allow_plain_http,
             names: self.names,
             rate: self.rate.unwrap_or(100),
             connections_max: self.connections_max.unwrap_or(12_000),

@@ -94,7 +94,7 @@ impl Plan<'_> {
              [admin]\nlisten = \"{admin}\"\n\
              [feed]\ngroup = \"{feed}\"\nsource = \"{source}\"\nprice_decimals = {decimals}\n\
              [recovery]\nrequests = \"{requests}\"\nsnapshots = \"{snapshots}\"\nallow = [\"{allow}\"]\n\
-             [api]\nlisten = \"{api}\"\nnames = {names}\n\
+             [api]\nlisten = \"{api}\"\nnames = {names}\nallow_plain_http = true\n\
              arguments = [\"--connect={connect}\", \"--user={}\", \"--sign-in={}\", \
              \"--secrets\", {secrets}, \"--keys\", {keys}, \"--notice\", {notice}]\n{}\
              [capacity]\ninstruments = {instruments}\norders = {orders}\naccounts = {accounts}\n\

@@ -60,7 +60,7 @@ pub(super) fn serve(
     command.args(["api", "--child-of", &std::process::id().to_string(), "serve", "--listen", "-"]);
     command.args(["--connect", &place.visitors_entry().to_string(), "--user", DemoMarket::VISITOR]);
     command.arg("--config").arg(&files.config_file).arg("--secrets").arg(&files.secrets);
-    command.args(["--sign-in", &market.visitors_account().to_string()]);
+    command.args(["--allow-plain-http", "--sign-in", &market.visitors_account().to_string()]);
     command.arg("--state").arg(files.dir.join("page")).arg("--notice").arg(&files.notice);
     command.stdin(process::inherited(listener).map_err(ProcessError::start(API))?);
     command.stderr(File::create(&log).map_err(ProcessError::start(API))?);

@@ -11,7 +11,7 @@ const SILENCE_MAX_MS = 10_000;
 const RETRY_MS = [500, 1_000, 2_000, 5_000];
 /** The close code with which the server says that the exchange's log does not advance. */
 const STALLED = 1013;
-const SIGNED_OUT = ['NOT_SIGNED_IN', 'ADDRESS_NOT_ALLOWED', 'KEYS_BLOCKED'];
+const SIGNED_OUT = ['NOT_SIGNED_IN', 'ADDRESS_NOT_ALLOWED', 'KEYS_BLOCKED', 'TLS_REQUIRED'];
 
 export class Stream {
   #url;

@@ -5,6 +5,7 @@ use axum::http::request::Parts;
 use axum::http::{Extensions, StatusCode};
 use rialto_protocol::types::AccountId;
 
+use super::plain_http::{CookieNeedsTls, tls_required};
 use crate::auth::keys::{Caller, Denial};
 use crate::market::term::Term;
 use crate::wire::error::ApiError;
@@ -48,6 +49,9 @@ pub(crate) fn caller(extensions: &Extensions) -> Result<&Caller, ApiError> {
     extensions.get::<Caller>().ok_or_else(|| {
         if let Some(denial) = extensions.get::<Denial>() {
             return denied(*denial);
+        }
+        if extensions.get::<CookieNeedsTls>().is_some() {
+            return tls_required();
         }
         let message = "authentication required: sign the request with an API key, or sign in";
         ApiError::new(StatusCode::UNAUTHORIZED, "NOT_SIGNED_IN", message)

@@ -4,6 +4,7 @@
 mod body;
 mod caller;
 mod cookie;
+mod plain_http;
 mod signature;
 
 use std::net::{IpAddr, SocketAddr};
@@ -111,6 +112,11 @@ impl Client {
             _ => None,
         };
         let permit = reported.map(|client| stand_in_for(client, parts)).transpose()?;
+        // A forwarded request comes from loopback, so the server that first received it has judged
+        // its connection.
+        if !is_forwarded && !plain_http::is_private(app, peer) {
+            plain_http::restrict(parts)?;
+        }
         let has_credentials =
             parts.headers.contains_key(API_KEY) || sessions::cookie(&parts.headers).is_some();
         Ok(Self {

@@ -69,6 +69,8 @@ pub(crate) struct App {
     pub(crate) replay_cache: ReplayCache,
     /// Whether clients connect over TLS.
     pub(crate) is_secure: bool,
+    /// Whether sign-in, cookies and applications are served to every client without TLS.
+    pub(crate) allows_plain_http: bool,
 }
 
 impl App {

@@ -53,8 +53,11 @@ pub(crate) fn run(args: &Args) -> Result<(), Failure> {
     let suspended =
         || Failure::Other(format!("account {account} is suspended; reinstate it at the desk"));
     let secret = key.secret.filter(|_| !key.suspended).ok_or_else(suspended)?;
-    let origin =
-        args.url.clone().or(Config::load(&file)?.venue().map(sign_in::origin)).unwrap_or_default();
+    let config = Config::load(&file)?;
+    if let Some(advice) = config.venue().and_then(sign_in::tls_advice) {
+        tracing::warn!("{advice}");
+    }
+    let origin = args.url.clone().or(config.venue().map(sign_in::origin)).unwrap_or_default();
     let path = sign_in::path(&key.id, &secret, args.minutes);
     Ok(writeln!(io::stdout(), "{}{path}", origin.trim_end_matches('/'))?)
 }

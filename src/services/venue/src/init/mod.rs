@@ -14,6 +14,7 @@ use rialto_config::{Config, Durability};
 use rialto_control_plane::exposure::ExposedGroup;
 use rialto_control_plane::founding::{SECRETS_FILE, STAFF, found, tokens};
 use rialto_control_plane::host_files::Place;
+use rialto_control_plane::sign_in::tls_advice;
 use rialto_manual::help::{wrapped, wrapped_command};
 use rialto_net::ipv4::Ipv4Network;
 
@@ -205,6 +206,9 @@ fn tell(args: &Args, config: &Config, market: &MarketFile) {
     }
     for advice in [sizing::idling(config), sizing::jumbo_frames(config)].into_iter().flatten() {
         say(&advice);
+    }
+    if let Some(advice) = tls_advice(venue).filter(|_| venue.runs(Program::Api)) {
+        say(advice);
     }
     if venue.applications.is_none() {
         say("Onboarding is off: a cluster keeps applications in PostgreSQL (venue.applications).");

@@ -19,6 +19,7 @@ import subprocess
 import sys
 import threading
 import time
+import urllib.error
 import urllib.request
 from collections.abc import Callable
 from pathlib import Path
@@ -189,6 +190,15 @@ def buys_over_rest(key: dict[str, str]) -> bool:
         return json.load(answer)["status"] == "FILLED"
 
 
+def takes_no_secret_in_clear(address: str) -> bool:
+    direct = urllib.request.build_opener(urllib.request.ProxyHandler({}))
+    try:
+        direct.open(f"http://{address}:8080/sign-in?token=5f0c", timeout=10).close()
+    except urllib.error.HTTPError as refusal:
+        return json.load(refusal)["code"] == "TLS_REQUIRED"
+    return False
+
+
 def trade(key: dict[str, str]) -> None:
     eventually("OUCH", lambda: "executed" in over_ouch("ALFA01", "buy 1 ACME 25.00"))
     eventually("FIX", buys_over_fix)
@@ -244,6 +254,9 @@ def main() -> None:
     eventually("an offer", lambda: "accepted" in over_ouch("BETA01", "sell 1000 ACME 25.00"))
     trade(key)
     print("traded before the failover")
+    # A follower must judge the connection itself, because it forwards over loopback.
+    for host in nodes:
+        eventually("TLS is required", lambda host=host: takes_no_secret_in_clear(f"10.9.0.1{host}"))
     if DPDK_AERON:
         time.sleep(3)  # The warning takes 2 s.
         eventually("multicast", lambda: (host := holder()) and multicasts(host))

@@ -62,7 +62,7 @@ export function mountApplication(model, actions) {
   return {
     shows: ['account', 'stats'],
     draw() {
-      if (model.signedOut === null) return;
+      if (model.signedOut === null || model.needsTls) return;
       for (const list of form.querySelectorAll('select.countries')) {
         if (list.children.length === 1) list.append(...countries());
       }

@@ -43,6 +43,10 @@ pub(crate) struct Args {
     /// The certificate's private key.
     #[arg(long, value_name = "PEM", requires = "tls_certificate")]
     pub(crate) tls_key: Option<PathBuf>,
+    /// Without TLS, serve sign-in, cookies and applications to every client, and not only to
+    /// loopback and trusted proxies. Whoever reads the network can then trade for a customer.
+    #[arg(long)]
+    pub(crate) allow_plain_http: bool,
     /// The directory in which candles are stored; it cannot be shared between servers [default:
     /// `api` in the node's control directory].
     #[arg(long, value_name = "DIRECTORY")]
@@ -143,6 +147,7 @@ impl Args {
         self.connections_each.get_or_insert(table.connections_each);
         self.user = self.user.or(table.port.map(PortName::upper));
         self.host_checks |= table.host_checks;
+        self.allow_plain_http |= table.allow_plain_http;
         self.name.extend(table.names.iter().cloned());
         self.proxies = self.proxies.or_table(table)?;
         if let (None, Some(tls)) = (&self.tls_certificate, &table.tls) {

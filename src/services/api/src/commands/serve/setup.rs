@@ -188,6 +188,7 @@ impl Setup {
             hosts: HostAllowlist(args.name.clone()),
             replay_cache: ReplayCache::new(replay_horizon),
             is_secure: control.certificate.is_some(),
+            allows_plain_http: args.allow_plain_http,
         })
     }
 }
