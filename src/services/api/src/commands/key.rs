@@ -19,7 +19,7 @@ use crate::auth::new_key;
 #[derive(Debug, clap::Args)]
 #[command(subcommand_negates_reqs = true)]
 #[command(after_help = "Examples:\n  \
-    rialto api key --account 1001 --scope trade --network 192.0.2.0/24\n  \
+    rialto api key --account 5001 --scope trade --network 192.0.2.0/24\n  \
     rialto api key revoke 47cff22c61e9ee6e\n\n\
     Without a command, creates a key and prints its id and secret. It works on every host of a \
     venue, and all servers apply a change within a second.")]

@@ -14,7 +14,7 @@ use crate::auth::keys;
 
 /// Arguments of `rialto api link`.
 #[derive(Debug, clap::Args)]
-#[command(after_help = "Example:\n  rialto api link --account 1001\n\n\
+#[command(after_help = "Example:\n  rialto api link --account 5001\n\n\
     The link works once. The browser gets the rights of an API key of the account: the newest that \
     may trade, or else the newest. An account without a key gets one that may trade.")]
 pub(crate) struct Args {

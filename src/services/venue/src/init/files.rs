@@ -121,6 +121,11 @@ pub(super) fn node(args: &Args, market: &MarketFile) -> Result<String, Failure> 
         let comment = if index == 0 { comment } else { "" };
         writeln!(text, "\n[[fix.session]]{comment}\ncomp_id = \"{port}\"\nport = \"{port}\"")?;
     }
+    with_settings(args, text)
+}
+
+/// Merges the file of `--settings` into the text of `node.toml`.
+fn with_settings(args: &Args, text: String) -> Result<String, Failure> {
     let Some(path) = &args.settings else { return Ok(text) };
     let settings = rialto_text::file::read(path).map_err(named(path))?;
     let settings: toml::Table = rialto_text::toml::parse(&settings)
