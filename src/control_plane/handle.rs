@@ -23,8 +23,8 @@ const OPEN_INTERVAL: Duration = Duration::from_millis(100);
 #[derive(Clone, Debug)]
 pub struct ControlPlane {
     logs: PathBuf,
-    /// `None` for a node that is in no cluster.
-    counters: Option<Arc<NodeCounters>>,
+    counters: Arc<NodeCounters>,
+    is_in_cluster: bool,
     grant: Grant,
     venue: Option<Arc<Venue>>,
 }
@@ -56,16 +56,23 @@ impl ControlPlane {
     /// For a service with settings and secrets of its own. It reads no sealed row, and writes none.
     #[must_use]
     pub fn separate(config: &Config) -> Self {
-        let logs = &config.logs().directory;
-        let counters = config.cluster().map(|_| Arc::new(NodeCounters::new(logs)));
-        Self { counters, ..Self::of_logs(logs) }
+        Self {
+            is_in_cluster: config.cluster().is_some(),
+            ..Self::of_logs(&config.logs().directory)
+        }
     }
 
     /// For a program that knows only the directory of the logs, and works alike on every host. To
     /// it the node is [`Role::Alone`].
     #[must_use]
     pub fn of_logs(logs: &Path) -> Self {
-        Self { logs: logs.to_owned(), counters: None, grant: Grant::none(), venue: None }
+        Self {
+            logs: logs.to_owned(),
+            counters: Arc::new(NodeCounters::new(logs)),
+            is_in_cluster: false,
+            grant: Grant::none(),
+            venue: None,
+        }
     }
 
     /// The venue that the program is part of; `None` for a separate one.
@@ -84,7 +91,13 @@ impl ControlPlane {
     /// role ends in an error, never in a wrong result.
     #[must_use]
     pub fn role(&self) -> Role {
-        self.counters.as_deref().map_or(Role::Alone, Role::in_cluster)
+        if self.is_in_cluster { Role::in_cluster(&self.counters) } else { Role::Alone }
+    }
+
+    /// Whether the exchange rejects all new orders, because the leader's disk is nearly full.
+    #[must_use]
+    pub fn is_disk_full(&self) -> bool {
+        self.counters.read(["health.entry_refused"]) == Some([Some(1)])
     }
 
     /// A reader of the events that keeps the rows of `tables`. Its first poll opens the log.

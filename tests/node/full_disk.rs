@@ -4,10 +4,13 @@
 use std::fs::{self, File};
 use std::io::Write as _;
 use std::path::PathBuf;
+use std::process::Command;
 
 use rialto::sys::file::used_percent;
 use rialto::types::SessionId;
-use rialto_site::{Broker, FAILOVER_MS, Logs, Node, Setup, Small, eventually};
+use rialto_site::{
+    Broker, Caller, FAILOVER_MS, Logs, Node, Running, Setup, Small, eventually, rialto,
+};
 
 use crate::cluster::Cluster;
 use crate::retention::{self, Flood};
@@ -35,7 +38,6 @@ fn enters_until(alfa: &mut Broker, answer: &str) -> u32 {
     eventually(answer, || {
         number = alfa.buys(100, "ACME", "24.00");
         let heard = alfa.hears();
-        // Rejections have the code for a firm whose entry is disabled.
         assert!(!heard.starts_with("rejected") || heard.ends_with(" 0x84"), "{heard}");
         heard.starts_with(answer)
     });
@@ -57,6 +59,25 @@ fn a_node_with_a_nearly_full_disk_rejects_orders_but_not_cancels() {
     alfa.cancels(number, 0);
     alfa.must_hear(&[&format!("canceled #{number} 100 U")]);
     node.stop_in_order();
+}
+
+#[test]
+fn the_status_of_the_api_says_when_the_disk_is_full() {
+    let node = Node::start_with(&setup());
+    // The small disk exists only in the node's mount namespace.
+    let mut command = Command::new("nsenter");
+    command.args(["--user", "--mount", "--preserve-credentials", "--target"]);
+    command.arg(node.process_id().to_string()).arg(rialto().get_program());
+    command.args(["api", "serve", "--listen=127.0.0.1:0", "--config"]).arg(node.site.config());
+    let server =
+        Running::start(&mut command, &node.site.config().with_file_name("api.log")).unwrap();
+    let anybody = Caller::new(server.address().unwrap(), None);
+    let is_full = || anybody.get("/v1/status").json["diskFull"].as_bool().unwrap();
+    assert!(!is_full());
+    let filler = fill(&node, 90);
+    eventually("the disk is full", is_full);
+    fs::remove_file(filler).unwrap();
+    eventually("the disk has room", || !is_full());
 }
 
 #[test]

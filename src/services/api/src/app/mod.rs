@@ -8,6 +8,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Instant;
 
 use axum::http::StatusCode;
+use rialto_control_plane::ControlPlane;
 use rialto_control_plane::clients::ClientAccess;
 use rialto_control_plane::lags::Lags;
 use rialto_protocol::types::AccountId;
@@ -37,6 +38,8 @@ use crate::wire::number::millis;
 pub(crate) struct App {
     pub(crate) market: Arc<Market>,
     pub(crate) hub: Arc<Hub>,
+    /// The node beside this server.
+    pub(crate) plane: ControlPlane,
     /// `None` if this server serves market data only.
     pub(crate) order_queue: Option<OrderQueue>,
     /// Whether the node beside this server leads; a lone node always does.

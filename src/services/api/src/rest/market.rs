@@ -67,6 +67,8 @@ pub(crate) struct Status {
     /// Whether this server passes orders to the exchange now, also through the leader's server. It
     /// stays true in a halt or a break, in which the exchange rejects new orders.
     trading: bool,
+    /// Whether the exchange rejects all new orders, because its disk is nearly full. Cancels work.
+    disk_full: bool,
 }
 
 /// Returns the exchange's status and this server's position in the feed.
@@ -93,6 +95,7 @@ pub(crate) async fn status(State(app): State<Arc<App>>, request: Extensions) -> 
         break_ends: break_end(state.view(), state.view().instruments()).map(millis),
         feed_sequence: day.map_or(0, |day| day.feed_sequence),
         trading,
+        disk_full: app.plane.is_disk_full(),
     })
 }
 

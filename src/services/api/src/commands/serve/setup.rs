@@ -170,6 +170,7 @@ impl Setup {
             history: args.history.as_ref().map(|database| History::new(database, &market)),
             market,
             hub,
+            plane: plane.clone(),
             order_queue,
             leads: AtomicBool::new(config.cluster().is_none()),
             lags: self.market.lags.clone(),
