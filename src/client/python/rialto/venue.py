@@ -221,21 +221,22 @@ class Venue:
         if display_shares is not None:
             shown = _whole("display_shares", display_shares, 1_000_000)
             options[_MAX_FLOOR] = shown.to_bytes(4, "big")
-        price, flags = _limit(price), b"AN" + _CROSS_TYPES[auction]
-        is_immediate = price is None and _STOP_PRICE not in options and not auction
+        limit = _limit(price)
+        flags = b"AN" + _CROSS_TYPES[auction]
+        is_immediate = limit is None and _STOP_PRICE not in options and not auction
         if is_immediate and time_in_force == "gtc":
             raise ValueError("a market order never rests: gtc needs a price or a stop price")
         lasts = _TIMES_IN_FORCE["ioc" if is_immediate else time_in_force]
         display, more = b"N" if hidden else b"Y", _appendage(options)
         shares = _whole("shares", shares, 1_000_000)
-        terms = side.encode(), shares, symbol.encode().ljust(8), self._to_ouch(symbol, price)
+        terms = side.encode(), shares, symbol.encode().ljust(8), self._to_ouch(symbol, limit)
         # The venue ignores a number below one that it has seen, so taking the number and sending
         # the request are one step.
         with self._guard.lock:
             self._check_open()
             number = self._number
             request = _ENTER.pack(b"O", number, *terms, lasts, display, flags, b" " * 14, len(more))
-            order = Order(number, side, symbol, price, shares, _terms=(lasts, display, options))
+            order = Order(number, side, symbol, limit, shares, _terms=(lasts, display, options))
             self._send(order, request + more)
         self._link.deliver()
         return order
