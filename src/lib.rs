@@ -5,7 +5,7 @@
 //! | task | modules |
 //! |---|---|
 //! | enter orders, and follow the feed | [`client`], [`wire`], [`types`] |
-//! | read the command log or the event log | [`event_store`], [`types::command`], [`types::event`] |
+//! | read the two logs | [`event_store`], [`types::command`], [`types::event`] |
 //! | keep books, trades and candles from the event log | [`market_data::views`] |
 //! | receive the feed over Aeron | `net::aeron`, with the feature `aeron` |
 //!

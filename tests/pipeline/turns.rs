@@ -342,8 +342,10 @@ fn a_burst_delays_a_later_order_only_by_what_the_transport_had_of_it() {
         world.connects(slot, &port_name(slot), 0);
     }
     world.until(|lines| lines[..2].iter().all(|line| line.is_accepted));
-    world.sends(0, &(1..=1_000).flat_map(order).collect::<Vec<_>>());
+    // The rest of the burst is still on its way when the other order arrives.
+    world.sends(0, &(1..=200).flat_map(order).collect::<Vec<_>>());
     world.sends(1, &order(1));
+    world.sends(0, &(201..=1_000).flat_map(order).collect::<Vec<_>>());
     let (login, mut orders) = (lock(&world.wire).lines[0].read, Vec::new());
     world.cycle(&mut |lines| {
         orders.push([0, 1].map(|slot| (lines[slot].read - login) / order(1).len()));

@@ -97,7 +97,7 @@ pub fn split_record(lines: &[Line]) -> Result<(&[Line], &[Line]), RecordError> {
 /// Defines the records of one log: an enum of their kinds, and an enum of borrowed records. Each row
 /// of the table has a kind's number, its type, and its size in lines.
 ///
-/// Both enums are exhaustive, so that a new kind breaks the build of every reader that must know it.
+/// Both enums are exhaustive, so that a new kind breaks the build of each reader that matches.
 macro_rules! records {
     (
         $(#[$kind_doc:meta])* $kind:ident
