@@ -58,7 +58,7 @@ export function mountAccess(model, actions) {
     forget();
     await actions.call('DELETE', '/v1/session').catch((error) => {
       // There was no session to end.
-      if (statusOf(error) === 401 || model.isDemo || model.needsTls) return;
+      if (statusOf(error) === 401 || model.isDemo || needsTls(model)) return;
       const remedy = "Try again, or delete this site's cookies.";
       throw new Error(`You may still be signed in. ${messageOf(error)} ${remedy}`);
     });
@@ -72,11 +72,20 @@ export function mountAccess(model, actions) {
       if (model.account && !isTold) tabs.postMessage(model.account.number);
       isTold ||= model.account !== null;
       byId('me').dataset.access = model.account ? 'in' : model.signedOut === null ? '' : 'out';
-      byId('me').toggleAttribute('data-needs-tls', model.needsTls);
+      byId('me').toggleAttribute('data-needs-tls', needsTls(model));
       write(byId('cash-title'), model.account ? `Account ${model.account.number}` : 'This browser');
       write(byId('leave'), model.signedOut === '' ? 'Clear this browser' : 'Sign out');
     },
   };
+}
+
+/**
+ * Whether the server refuses sign-in and applications on this connection.
+ *
+ * @param {import('../model.js').Model} model
+ */
+export function needsTls(model) {
+  return model.signedOut?.includes('HTTPS') ?? false;
 }
 
 /** Loads the page as for a new visitor. Some browsers keep a form's entries over a reload. */

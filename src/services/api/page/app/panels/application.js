@@ -3,6 +3,7 @@
 import { byId, onSubmit, useField, write } from '../dom.js';
 import { hex } from '../format.js';
 import { store, stored } from '../storage.js';
+import { needsTls } from './access.js';
 
 /** @type {Record<string, string>} */
 const STATES = {
@@ -62,7 +63,7 @@ export function mountApplication(model, actions) {
   return {
     shows: ['account', 'stats'],
     draw() {
-      if (model.signedOut === null || model.needsTls) return;
+      if (model.signedOut === null || needsTls(model)) return;
       for (const list of form.querySelectorAll('select.countries')) {
         if (list.children.length === 1) list.append(...countries());
       }
