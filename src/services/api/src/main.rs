@@ -15,7 +15,7 @@
 //! 3. `order_entry::dispatcher` registers it in `market::pending`, and sends it over OUCH.
 //! 4. `market::follower` applies the engine's events to the ledger, and wakes the handler, which
 //!    makes its response from the ledger with `views`.
-//! 5. `hub::accounts` queues the same changes for WebSockets, and `stream::output` writes them.
+//! 5. `hub::accounts` queues the same changes for subscribers, and `stream::output` writes them.
 
 mod admission;
 mod app;

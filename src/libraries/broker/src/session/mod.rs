@@ -79,7 +79,7 @@ impl<T: SessionHandler> ReconnectingSession<T> {
             let port = self.credentials.name;
             match &ended {
                 Ok(()) => {
-                    tracing::info!("{port}: the exchange ended the OUCH session; reconnecting")
+                    tracing::info!("{port}: the exchange ended the OUCH session; reconnecting");
                 }
                 Err(error) if is_early_refusal(error, started.elapsed()) => {
                     tracing::info!("{port}: {error}; trying again, as the secret may be new");

@@ -62,7 +62,7 @@ pub(crate) struct App {
     /// delays a cancel.
     pub(crate) message_limiter: RateLimiter,
     pub(crate) streams: OpenStreams,
-    /// Runs the WebSockets, on other threads than the requests.
+    /// Runs the streams, on other threads than the requests.
     pub(crate) stream_runtime: Handle,
     pub(crate) access: Arc<ClientAccess>,
     pub(crate) proxies: Proxies,

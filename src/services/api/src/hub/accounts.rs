@@ -95,16 +95,16 @@ impl Accounts {
                 });
             }
         }
-        let mut changed = BTreeMap::<AccountId, AccountChanges>::new();
+        let mut grouped = BTreeMap::<AccountId, AccountChanges>::new();
         for &change in changes {
             if let Some(account) = change.account()
                 && by_account.contains_key(&account)
                 && (!is_new_day || is_missing_from_snapshot(change, state))
             {
-                changed.entry(account).or_default().add(change);
+                grouped.entry(account).or_default().add(change);
             }
         }
-        for (account, changes) in changed {
+        for (account, changes) in grouped {
             by_account[&account]
                 .push(account, state, &mut wakeups, |topic| changes.messages(topic, state));
         }
