@@ -15,7 +15,6 @@ use crate::StoreError;
 
 /// The name of the file in a log's directory.
 const BEGINNING_FILE: &str = "beginning";
-/// The name of the file while it is being written.
 
 /// The contents of the file, as described in `docs/reference/formats/log.md`.
 #[derive(Clone, Copy, FromBytes, IntoBytes, KnownLayout, Immutable)]
