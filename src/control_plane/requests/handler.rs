@@ -113,7 +113,7 @@ impl Server {
         }
     }
 
-    /// Whether another request can be served. The handler and its accept loop have a reference each.
+    /// Whether another request can be served. The handler and its loop have a reference each.
     fn has_room(self: &Arc<Self>) -> bool {
         Arc::strong_count(self) < CONNECTIONS_MAX + 2
     }

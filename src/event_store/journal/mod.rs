@@ -305,7 +305,7 @@ fn run(shared: &Shared, worker: &Mutex<Worker>, core: Option<usize>) {
             continue;
         }
         if has_core && shared.is_on.load(Relaxed) {
-            // This pause lets the log's writer take the lock, and is much shorter than a disk write.
+            // This pause lets the log's writer take the lock. It is far shorter than a write.
             for _ in 0..16 {
                 std::hint::spin_loop();
             }

@@ -57,7 +57,8 @@ pub trait PeerTransport: Transport + Send {
         Ok(0)
     }
 
-    /// The call of [`PeerTransport::do_work`] at the beginning of a duty cycle, at the steady time `now`.
+    /// The call of [`PeerTransport::do_work`] at the beginning of a duty cycle, at the steady
+    /// time `now`.
     fn begin_cycle(&mut self, _now: Nanos) -> WorkResult {
         self.do_work()
     }

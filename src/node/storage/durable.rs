@@ -33,8 +33,9 @@ const RECORD_INTERVAL: Duration = Duration::from_millis(100);
 /// writes, and each would cost the order thread a page fault.
 const CHECKPOINT_INTERVAL: Duration = Duration::from_secs(1);
 
-/// The boot id in the control file of a node that has given up its incarnation. No real boot has it,
-/// so with "memory" the next start, of any release, assumes a power cut and joins as a new member.
+/// The boot id in the control file of a node that has given up its incarnation. No real boot has
+/// it, so with "memory" the next start of any release assumes a power cut and joins as a new
+/// member.
 pub(crate) const RENOUNCED: BootId = [0; 16];
 
 counter_set! {
