@@ -55,7 +55,7 @@ impl Hosts {
     pub(super) fn run(
         &self,
         options: &Common,
-        place: Place,
+        place: &Place,
         backends: &[Medium],
         measure: impl FnOnce(&Place, &[Medium], &Path) -> Result<Outcome, BenchError>,
     ) -> Result<Outcome, BenchError> {
@@ -63,7 +63,7 @@ impl Hosts {
             (&self.remote, self.address, self.remote_address)
         else {
             let inside = options.inside.as_deref();
-            return inside.map_or_else(in_lab, |scratch| measure(&place, backends, scratch));
+            return inside.map_or_else(in_lab, |scratch| measure(place, backends, scratch));
         };
         if node == brokers || node.octets()[..3] != brokers.octets()[..3] {
             return Err(BenchError::Hosts(format!(

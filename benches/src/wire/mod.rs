@@ -171,7 +171,7 @@ pub(crate) fn run(args: &Args) -> Result<Outcome, BenchError> {
         Sampling { rounds: options.at_most(*rounds, 5), samples: options.at_most(*samples, 500) };
     let in_lab =
         Place { hugepages: *hugepages, ..Place::in_lab(device, args.cores, args.durability) };
-    hosts.run(options, in_lab, backends, |place, backends, scratch| {
+    hosts.run(options, &in_lab, backends, |place, backends, scratch| {
         if let Some(percent) = *loss {
             return loss::run(place, backends, percent, sampling, scratch);
         }

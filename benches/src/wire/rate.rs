@@ -103,7 +103,7 @@ fn even(text: &str) -> Result<u32, String> {
 pub(crate) fn run(args: &Args) -> Result<Outcome, BenchError> {
     let Args { options, hosts, backend, device, cores, .. } = args;
     let in_lab = Place::in_lab(device, *cores, args.durability);
-    hosts.run(options, in_lab, &[*backend], |place, backends, scratch| {
+    hosts.run(options, &in_lab, &[*backend], |place, backends, scratch| {
         place.with_address(backends[0], || sweep(args, place, backends[0], scratch))
     })
 }

@@ -248,8 +248,8 @@ impl Generator<'_> {
         Ok(())
     }
 
-    /// Waits for all answers. The replace of a filled order gets none, so each session sends a last,
-    /// untimed order, whose answer shows that no earlier one is still to come.
+    /// Waits for all answers. The replace of a filled order gets none, so each session sends a
+    /// last, untimed order, whose answer shows that no earlier one is still to come.
     fn await_answers(&mut self) -> Result<(), Failure> {
         for session in 0..SESSIONS {
             let last = self.clients.prepare(self.target, session, Orders::immediate);

@@ -297,7 +297,7 @@ impl Network {
             thread::sleep(NAP);
             // Passes on what the leader has sent meanwhile.
             self.watch_leader(symbol, &mut stamps, |_| true);
-            // Followers are forwarded one at a time, to know which acknowledgement commits the order.
+            // Followers take turns, which shows whose acknowledgement commits the order.
             for follower in FOLLOWERS {
                 if stamps.answer_out.is_none() && self.back.forward(follower, |_| true) > 0 {
                     stamps.acknowledgement_in = Some(real_time());

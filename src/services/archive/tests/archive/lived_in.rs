@@ -43,7 +43,7 @@ fn every_table_and_the_feed_agree_with_the_history() {
         balances_agree(archive, &facts, day);
         assert_eq!(closing(archive), of_engine[&day]);
 
-        let file = scratch.join(&format!("{day}.itch"));
+        let file = scratch.join(format!("{day}.itch"));
         succeeds(program().arg("feed").arg(archive).arg(&file));
         let (bytes, mut books) = (std::fs::read(file).unwrap(), BookBuilder::new());
         let (mut rest, mut messages) = (&bytes[..], 0);

@@ -81,7 +81,7 @@ fn catch_up_with(archive: Option<&Path>, scratch: &Scratch, database: &Location)
 fn what_the_node_has_removed_comes_from_the_archive() {
     let scratch = Scratch::in_memory();
     let [whole, behind, new, killed] = ["whole", "behind", "new", "killed"]
-        .map(|name| Location::File(scratch.join(&format!("{name}.db"))));
+        .map(|name| Location::File(scratch.join(format!("{name}.db"))));
     let exchange = traded(&scratch, |day| {
         // This database is never late.
         catch_up(&scratch, &whole);

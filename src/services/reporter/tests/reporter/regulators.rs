@@ -20,7 +20,7 @@ use crate::reconciling::execute;
 
 /// Exports a date. Returns the events of each file, by the name of their type.
 fn export(scratch: &Scratch, database: &Location, date: Date) -> BTreeMap<String, Vec<Json>> {
-    let directory = scratch.join(&date.to_string());
+    let directory = scratch.join(date.to_string());
     let files = export_day(database, None, date, &directory).unwrap();
     assert_eq!(fs::read_dir(directory).unwrap().count(), files.len());
     let events = files.iter().map(|file| {
