@@ -294,6 +294,10 @@ mod tests {
         for run in keys.filter_map(|key| key.split('.').next()) {
             let bench = run.split('-').next().unwrap();
             assert!(BENCHES.contains(&bench) || bench == "day", "{run}");
+            if bench == "cluster" {
+                assert!(runs.contains(&format!("`{run}` is `rialto cluster drill ")), "{run}");
+                continue;
+            }
             let row = runs.lines().find(|row| row.contains(&format!("` | `{run}` |")));
             assert!(row.is_some_and(|row| row.starts_with(&format!("| `{bench}"))), "{run}");
         }
