@@ -33,6 +33,7 @@ impl Rejection {
 
 /// Values of `OrdRejReason`.
 pub(crate) mod reject {
+    /// "Broker / exchange option": the exchange declines, although the request is valid.
     pub(crate) const EXCHANGE: u32 = 0;
     pub(crate) const SYMBOL: u32 = 1;
     pub(crate) const CLOSED: u32 = 2;

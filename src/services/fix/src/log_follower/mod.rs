@@ -174,7 +174,7 @@ impl MarketState {
         self.reports.is_replaying()
     }
 
-    /// Whether the view has the ports and orders that the last day has begun with.
+    /// Whether the ports and orders with which the last day began have been read.
     pub(crate) fn has_last_day(&self) -> bool {
         Some(self.events().position()) > self.last_day && !self.view().is_starting()
     }

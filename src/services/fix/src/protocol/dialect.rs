@@ -22,7 +22,7 @@ pub(super) fn translate(
     if version != Version::Fix42 && !milliseconds {
         return Cow::Borrowed(message);
     }
-    let mut translated = OutboundMessage::new(message.kind().clone());
+    let mut translated = OutboundMessage::new(message.msg_type().clone());
     let fields = message.body().split(|byte| *byte == SOH).filter_map(|field| {
         let (tag, value) = str::from_utf8(field).ok()?.split_once('=')?;
         Some((tag.parse().ok()?, value))
@@ -46,16 +46,18 @@ fn push_fix42(message: &mut OutboundMessage, tag: u32, value: &str, whole: &Outb
     let exceeds = |most: u32| value.parse().is_ok_and(|number: u32| number > most);
     let value = match (tag, value) {
         (tag::EXEC_TYPE, _) => {
+            // FIX 4.2 tells a fill (2) from a partial fill (1). Its `ExecTransType` says whether
+            // the report is new (0), a bust (1), a correction (2) or a status (3).
             let fill = || if other(tag::LEAVES_QTY) == "0" { "2" } else { "1" };
-            let (transaction, kind) = match value {
+            let (exec_trans_type, exec_type) = match value {
                 "F" => ("0", fill()),
                 "H" => ("1", fill()),
                 "G" => ("2", fill()),
                 "I" => ("3", other(tag::ORD_STATUS)),
                 _ => ("0", value),
             };
-            message.push_str(tag::EXEC_TRANS_TYPE, transaction);
-            kind
+            message.push_str(tag::EXEC_TRANS_TYPE, exec_trans_type);
+            exec_type
         }
         // The status "replaced" takes precedence over "new" alone.
         (tag::ORD_STATUS, "0") if other(tag::EXEC_TYPE) == "5" => "5",
@@ -71,13 +73,13 @@ fn push_fix42(message: &mut OutboundMessage, tag: u32, value: &str, whole: &Outb
         // A security's "pre-open" becomes "price indication", a session's "unknown" "closed".
         (tag::SECURITY_TRADING_STATUS, "21") => "5",
         (tag::TRAD_SES_STATUS, "0") => "3",
-        (tag::TEXT, _) if whole.kind().as_str() == "f" => return,
+        (tag::TEXT, _) if whole.msg_type().as_str() == "f" => return,
         // The first party of a drop copy is the port.
         (tag::NO_PARTY_IDS, _) => {
             message.push_str(tag::EXEC_BROKER, other(tag::PARTY_ID));
             return;
         }
-        // A Logon has it only if the broker's had it.
+        // A Logon has `NextExpectedMsgSeqNum` only if the broker's Logon had it.
         (..=FIX42_TAG_MAX | tag::NEXT_EXPECTED_MSG_SEQ_NUM, _) => value,
         _ => return,
     };

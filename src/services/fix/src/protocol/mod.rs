@@ -531,7 +531,7 @@ impl Protocol {
         }
         let mut reject = OutboundMessage::new(MsgType::BusinessMessageReject);
         reject
-            .push_str(tag::REF_MSG_TYPE, message.kind().as_str())
+            .push_str(tag::REF_MSG_TYPE, message.msg_type().as_str())
             .push_uint(tag::BUSINESS_REJECT_REASON, 0);
         reject.push_str(tag::TEXT, "a message of this type was too long to be sent to you");
         self.output.push(&reject, &[], event, now);

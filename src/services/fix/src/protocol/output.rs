@@ -101,7 +101,7 @@ impl Output {
         let message = translate(message, self.version, self.milliseconds);
         let start = self.bytes.len();
         let number = self.next;
-        let msg_type = message.kind();
+        let msg_type = message.msg_type();
         self.begin_header(msg_type, number, now);
         push_field(&mut self.header, tag::SENDING_TIME, self.sending_time.as_bytes());
         let parts = [&self.header, routing, message.body()];
@@ -117,7 +117,7 @@ impl Output {
             return;
         }
         let mut fill = OutboundMessage::new(MsgType::SequenceReset);
-        self.begin_header(fill.kind(), numbers.start, now);
+        self.begin_header(fill.msg_type(), numbers.start, now);
         fill.push_bool(tag::POSS_DUP_FLAG, true)
             .push_str(tag::SENDING_TIME, &self.sending_time)
             .push_str(tag::ORIG_SENDING_TIME, &self.sending_time);

@@ -8,18 +8,18 @@ use crate::tag;
 /// The type and body of a message. The session layer adds header and trailer.
 #[derive(Clone, Debug)]
 pub(crate) struct OutboundMessage {
-    kind: MsgType,
+    msg_type: MsgType,
     body: Vec<u8>,
 }
 
 impl OutboundMessage {
-    pub(crate) fn new(kind: MsgType) -> Self {
+    pub(crate) fn new(msg_type: MsgType) -> Self {
         // Enough for an execution report.
-        Self { kind, body: Vec::with_capacity(256) }
+        Self { msg_type, body: Vec::with_capacity(256) }
     }
 
-    pub(crate) const fn kind(&self) -> &MsgType {
-        &self.kind
+    pub(crate) const fn msg_type(&self) -> &MsgType {
+        &self.msg_type
     }
 
     /// The encoded fields.
