@@ -32,7 +32,7 @@ const PENDING_LOGONS_MAX: usize = 256;
 const PENDING_LOGONS_PER_ADDRESS_MAX: usize = 16;
 /// Time limit for the TLS handshake, and again for the Logon.
 const LOGON_TIMEOUT: Duration = Duration::from_secs(10);
-/// How long a rejected logon still is_counted as pending, which throttles password guessing.
+/// How long a rejected logon still counts as pending, which throttles password guessing.
 const REJECT_DELAY: Duration = Duration::from_secs(1);
 /// Time limit for the close of a connection, which under TLS is a write.
 const CLOSE_TIMEOUT: Duration = Duration::from_secs(1);

@@ -65,7 +65,7 @@ impl From<Invalid> for Rejection {
                 reject::OTHER,
                 "a replace needs a Price(44) that is a multiple of the tick size",
             ),
-            _ => Self::new(reject::UNSUPPORTED, invalid.text()),
+            Invalid::Unsupported(_) => Self::new(reject::UNSUPPORTED, invalid.text()),
         }
     }
 }

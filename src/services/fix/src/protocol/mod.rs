@@ -567,7 +567,7 @@ impl Protocol {
                 self.close("");
             }
             Phase::LoggingOut { since, .. } if now.since(*since) >= LOGOUT_TIMEOUT => {
-                self.close("")
+                self.close("");
             }
             _ => {}
         }
