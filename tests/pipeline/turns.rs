@@ -29,8 +29,8 @@ const CYCLES_MAX: usize = 10_000;
 #[derive(Debug, Default)]
 struct Wire {
     events: VecDeque<NetEvent>,
-    /// The connections that have new bytes, in the order of the wire.
-    arrivals: VecDeque<ConnectionId>,
+    /// In the order of the wire: a connection, and the bytes that it had sent by then.
+    arrivals: VecDeque<(ConnectionId, usize)>,
     lines: Vec<Line>,
 }
 
@@ -83,8 +83,8 @@ impl Transport for Boundless {
 
     fn next_arrival(&mut self) -> Option<(Arrival, Nanos)> {
         let mut wire = lock(&self.wire);
-        let connection = wire.arrivals.pop_front()?;
-        let unread = wire.line(connection).map_or(0, |line| line.sent.len() - line.read);
+        let (connection, sent) = wire.arrivals.pop_front()?;
+        let unread = wire.line(connection).map_or(0, |line| sent.saturating_sub(line.read));
         Some((Arrival::Bytes { connection, unread }, self.polled_at))
     }
 
@@ -193,7 +193,8 @@ impl World {
         let mut wire = lock(&self.wire);
         wire.lines[slot].sent.extend_from_slice(bytes);
         let id = wire.id(slot);
-        wire.arrivals.push_back(id);
+        let sent = wire.lines[slot].sent.len();
+        wire.arrivals.push_back((id, sent));
     }
 
     /// Resets the connection of a slot.
