@@ -289,7 +289,6 @@ fn errors_name_every_difference_that_cannot_change() {
     let other = changed(&[
         ("cash_decimals = 4", "cash_decimals = 5"),
         ("open_orders_max = 0", "open_orders_max = 7"),
-        ("self_match = \"none\"", "self_match = \"account\""),
         ("price_decimals = 4", "price_decimals = 3"),
         ("group_id = 0", "group_id = 3"),
         ("disconnect = \"cancel\"", "disconnect = \"keep\""),
@@ -302,7 +301,6 @@ fn errors_name_every_difference_that_cannot_change() {
     let expected = [
         "currency[0].cash_decimals = 5: is 4",
         "firm[0].open_orders_max = 7: is 512",
-        "firm[0].self_match = account: is none",
         "instrument[0].price_decimals = 3: is 4",
         "account[0].group_id = 3: is 0",
         "port[0].disconnect = keep: is cancel",
@@ -313,6 +311,18 @@ fn errors_name_every_difference_that_cannot_change() {
     let expected =
         expected.map(|said| format!("market.toml: {said} in the log, and cannot be changed"));
     assert_eq!(errors, expected);
+}
+
+#[test]
+fn a_firm_can_get_self_match_prevention_but_never_lose_it() {
+    let preventing = changed(&[("self_match = \"none\"", "self_match = \"account\"")]);
+    let without = World::with(&market(EXAMPLE));
+    let changes = plan(&preventing, &without.defined).changes().len();
+    assert_eq!(changes, 1);
+    let errors = Plan::between(&market(EXAMPLE), &World::with(&preventing).defined).unwrap_err();
+    let expected =
+        "market.toml: firm[0].self_match = none: is account in the log, and cannot be changed";
+    assert_eq!(errors.iter().map(ToString::to_string).collect::<Vec<_>>(), [expected]);
 }
 
 #[test]
