@@ -221,7 +221,8 @@ mod tests {
         let market = first_commands_on(1, &new_secrets());
         let earlier = lowered(&market, VERSION_MAX - 1);
         let earlier = commands(&earlier);
-        let (written, rest) = earlier.split_at(4);
+        assert_eq!(earlier.len(), commands(&market).len(), "the registry's rows stay too");
+        let (written, rest) = earlier.split_at(2);
         assert_eq!(logged(&market, &[written]), Logged::AllBut(rest.concat()));
     }
 }
