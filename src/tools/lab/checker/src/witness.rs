@@ -84,7 +84,7 @@ impl Witness {
         match self.events.get(usize::try_from(sequence - 1)?) {
             Some(earlier) if *earlier == event => {}
             Some(_) => {
-                self.logs.last_mut().expect("never empty").forks.push(Fork { host, sequence })
+                self.logs.last_mut().expect("never empty").forks.push(Fork { host, sequence });
             }
             None if sequence == known + 1 => self.append(event),
             None => return Err(format!("events after {known} were retired unread").into()),
