@@ -34,7 +34,7 @@ fn first_violation(sabotage: Sabotage, seeds: u64) -> String {
 #[test]
 fn seeds_have_no_violation_and_all_nodes_converge() {
     let (mut incarnations, mut cuts, mut fetches, mut images) = (0, 0, 0, 0);
-    for seed in 1..=10 {
+    for seed in 1..=20 {
         let outcome = run(&Plan::new(seed, SECONDS));
         images += outcome.images;
         incarnations += outcome.incarnations;
