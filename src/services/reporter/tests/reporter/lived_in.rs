@@ -342,10 +342,10 @@ impl Report<'_> {
         }
     }
 
-    fn tax(&self, logs: &str) {
+    fn tax(&self, logs_option: &str) {
         for (account, currency) in [1, 2, 3].into_iter().flat_map(|it| [(it, 1), (it, 2)]) {
             let cash = (currency, 0);
-            let mut rows = self.rows(&format!("--account {account} {logs}"));
+            let mut rows = self.rows(&format!("--account {account} {logs_option}"));
             rows.retain(|row| row["currency"] == self.facts.name(cash, 0));
             let sum = |column| rows.iter().map(|row| row[column].as_i64().unwrap()).sum::<i64>();
             let own =
