@@ -303,7 +303,11 @@ pub(super) fn waiting(manager: &OrderManager) -> Vec<Waiting> {
             ActionKind::NewSymbol => format!("rename to {}", terms.new_symbol),
             _ => "delist".to_owned(),
         };
-        let problem = outcome.err().map(|it| cause(it, kind).unwrap_or(it.why()));
+        let problem = outcome.err().map(|why| match (why, kind) {
+            // The instrument of a waiting action exists, so the unknown account is the issuer's.
+            (Refusal::Unknown, ActionKind::Split) => NO_PAYER,
+            _ => cause(why, kind).unwrap_or(why.why()),
+        });
         Some(Waiting {
             symbol: row.symbol,
             date: Date::from_number(terms.date)?,
@@ -318,7 +322,11 @@ pub(super) fn waiting(manager: &OrderManager) -> Vec<Waiting> {
 impl fmt::Display for Waiting {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{} {}: {}", self.date, self.symbol, self.text)?;
-        self.loss.iter().try_for_each(|loss| write!(f, ", by which {loss}"))?;
-        self.problem.map_or(Ok(()), |why| write!(f, ", which would fail: {why}"))
+        match (self.problem, &self.loss) {
+            (Some(why), Some(loss)) => write!(f, ", which would fail: {why} (else {loss})"),
+            (Some(why), None) => write!(f, ", which would fail: {why}"),
+            (None, Some(loss)) => write!(f, ", by which {loss}"),
+            (None, None) => Ok(()),
+        }
     }
 }
