@@ -26,7 +26,8 @@ pub const REASONS: [Reason; 34] = [
     Reason::new(
         0x0C,
         "ACCOUNT_MAY_NOT_TRADE",
-        "the account is not approved for trading, its firm is stopped, or order entry is off",
+        "the account is not the firm's or not approved for trading, its firm is stopped, or order \
+         entry is off",
     ),
     Reason::new(0x0D, "INVALID_MIN_QUANTITY", "the minimum quantity is not valid"),
     Reason::new(
