@@ -94,7 +94,7 @@ pub fn split_record(lines: &[Line]) -> Result<(&[Line], &[Line]), RecordError> {
     lines.split_at_checked(usize::from(count)).ok_or(RecordError::Short)
 }
 
-/// Defines the records of one log: an enum of their kinds, and an enum of borrowed records. Each row
+/// Both enums are exhaustive, so that the compiler names each reader that must know a new kind.
 /// of the table has a kind's number, its type, and its size in lines.
 ///
 /// Both enums are exhaustive, so that a new kind breaks the build of each reader that matches.
