@@ -66,6 +66,7 @@ enum CatchUp {
 
 #[derive(Debug, Default)]
 pub(crate) struct Pace {
+    first_observed: Option<Instant>,
     /// The newest command, when it was first seen, and how old it was then at least.
     newest: Option<(Commit, Instant, Duration)>,
     /// The node's backlog of its leader's commits.
@@ -109,12 +110,15 @@ impl Pace {
             CatchUp::StandsAt(_) | CatchUp::Running if reached.is_none() => CatchUp::Running,
             _ => CatchUp::Done,
         };
-        let Some((newest, seen, _)) = self.newest else { return Some(Stall::Silent) };
+        let first_observed = *self.first_observed.get_or_insert(now);
+        let is_starting = now - first_observed <= LOG_SILENCE.duration();
+        let without_commit = if is_starting { Stall::Starting } else { Stall::Silent };
+        let Some((newest, seen, _)) = self.newest else { return Some(without_commit) };
         if now - seen > LOG_SILENCE.duration() {
             (self.was_late, self.unapplied) = (Some((now, Stall::Silent)), None);
             self.catch_up = CatchUp::StandsAt(node.committed);
         } else if node.is_follower && matches!(self.catch_up, CatchUp::StandsAt(_)) {
-            return Some(Stall::Silent);
+            return Some(without_commit);
         } else if self.age(newest, now).max(self.backlog.age(now)) > LOG_SILENCE.duration()
             || self.catch_up == CatchUp::Running
         {
@@ -142,6 +146,7 @@ mod tests {
     use super::*;
 
     const LAGS: Option<Stall> = Some(Stall::NodeLags);
+    const STARTING: Option<Stall> = Some(Stall::Starting);
 
     /// The verdicts on (second, log time of a new command, of a new event), and on the node then.
     fn verdicts_with(
@@ -181,8 +186,16 @@ mod tests {
     fn a_follower_is_live_only_once_a_commit_has_arrived() {
         let observed = [(0, Some(20), None), (1, None, None), (2, Some(102), None)];
         let follower = |at| follower(at / 2, 0);
-        let silent = Some(Stall::Silent);
-        assert_eq!(verdicts_with(&observed, follower), [silent, silent, None]);
+        assert_eq!(verdicts_with(&observed, follower), [STARTING, STARTING, None]);
+    }
+
+    #[test]
+    fn a_new_host_is_called_silent_only_after_three_seconds_without_a_commit() {
+        for old_command in [None, Some(20)] {
+            let observed = [(0, old_command, None), (3, None, None), (4, None, None)];
+            let expected = [STARTING, STARTING, Some(Stall::Silent)];
+            assert_eq!(verdicts_with(&observed, |_| follower(0, 0)), expected);
+        }
     }
 
     #[test]
@@ -206,14 +219,13 @@ mod tests {
         let slow = [(100, Some(100), None), (105, Some(101), None), (106, Some(106), None)];
         assert_eq!(verdicts(&slow), [None, LAGS, None]);
         let returned = |at| follower(5_000 * at, 5_000 * (2 - at));
-        assert_eq!(verdicts_with(&ticks(3, 400), returned), [Some(Stall::Silent), LAGS, None]);
+        assert_eq!(verdicts_with(&ticks(3, 400), returned), [STARTING, LAGS, None]);
     }
 
     #[test]
     fn a_host_that_joins_is_not_live_because_it_knew_of_no_commit_at_first() {
         let joins = |at| if at < 2 { follower(0, 0) } else { follower(100 * at, 400 - 100 * at) };
-        let silent = Some(Stall::Silent);
-        assert_eq!(verdicts_with(&ticks(5, 100), joins), [silent, silent, LAGS, LAGS, None]);
+        assert_eq!(verdicts_with(&ticks(5, 100), joins), [STARTING, STARTING, LAGS, LAGS, None]);
     }
 
     #[test]

@@ -47,6 +47,9 @@ pub enum TailState {
 pub enum Stall {
     /// No node has them open.
     NoWriter,
+    /// No commit has arrived yet that shows how current the logs are. It is normal after a start,
+    /// and becomes [`Stall::Silent`] if it lasts.
+    Starting,
     /// The node commits nothing.
     Silent,
     /// The node is behind its cluster.
@@ -59,6 +62,7 @@ impl fmt::Display for Stall {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
             Self::NoWriter => "the node on this host is not running",
+            Self::Starting => "the next commit of the node on this host has not arrived yet",
             Self::Silent => "the node on this host has committed nothing for 3 s",
             Self::NodeLags => "the newest commit on this host is more than 3 s old",
             Self::EngineLags => "the engine on this host is more than 1 s behind its commands",
@@ -122,7 +126,8 @@ impl LogTail {
     /// The first state. A follower's logs are stalled until a commit arrives, so it waits a tick.
     pub fn first_state(&mut self) -> TailState {
         let end = Instant::now() + TICK_WAIT;
-        while matches!(self.state_now(), TailState::Stalled(Stall::Silent | Stall::NodeLags))
+        while let TailState::Stalled(Stall::Starting | Stall::Silent | Stall::NodeLags) =
+            self.state_now()
             && Instant::now() < end
         {
             std::thread::sleep(CHECK_INTERVAL / 10);

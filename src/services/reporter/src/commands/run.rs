@@ -303,7 +303,7 @@ impl Watch {
                     say("the logs are live again");
                 }
             }
-            TailState::Live => {}
+            TailState::Live | TailState::Stalled(Stall::Starting) => {}
             TailState::Stalled(stall) => {
                 // A node that stops in order closes its logs before it stops its companions.
                 let is_told = stall != Stall::NoWriter || super::says_all();
