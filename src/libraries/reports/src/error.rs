@@ -395,7 +395,15 @@ impl ReportError {
 
 /// The error, followed by its remedy if there is one.
 fn sqlite_text(error: &rusqlite::Error) -> String {
-    use rusqlite::ErrorCode;
+    use rusqlite::{ErrorCode, ffi};
+    // SQLite's own text speaks of an attempt to write, also to a program that only reads.
+    let code = error.sqlite_error().map(|error| error.extended_code.get());
+    if code == Some(ffi::SQLITE_READONLY_DIRECTORY) {
+        return "this program may not create the write-ahead log beside the database, so it can \
+                read only while the reporter has it open; wait for the reporter, or allow this \
+                program to write in the directory"
+            .to_owned();
+    }
     let remedy = match error.sqlite_error_code() {
         Some(ErrorCode::DiskFull) => "make room: nothing is lost, and the reporter continues",
         Some(ErrorCode::ReadOnly) => {

@@ -1,7 +1,7 @@
 //! Tests the program: killed at any moment, with a server that crashes, and with bad input.
 
 use std::fs;
-use std::os::unix::fs::{FileExt as _, MetadataExt as _};
+use std::os::unix::fs::{FileExt as _, MetadataExt as _, PermissionsExt as _};
 use std::process::Command;
 use std::thread;
 use std::time::Duration;
@@ -172,6 +172,25 @@ fn other_users_cannot_read_a_database_whatever_the_umask() {
     shell.args(["-c", r#"umask 0; exec "$@""#, "sh"]).arg(reporter.get_program());
     must_end(&exit_of(shell.args(reporter.arg("--once").get_args())), 0, "");
     assert_eq!(file.metadata().unwrap().mode() & 0o777, 0o640);
+}
+
+/// The API server is such a reader: it may not write in the reporter's directory.
+#[test]
+fn a_reader_that_cannot_create_the_write_ahead_log_is_told_to_wait_for_the_reporter() {
+    let (scratch, _exchange) = ended_day(0);
+    let directory = scratch.join("reporter");
+    fs::create_dir(&directory).unwrap();
+    let file = directory.join("report.db").display().to_string();
+    must_end(&exit_of(run(&scratch, &file).arg("--once")), 0, "");
+    let set_mode = |mode| fs::set_permissions(&directory, fs::Permissions::from_mode(mode));
+    set_mode(0o550).unwrap();
+    // In a user namespace without a mapping, permissions bind root too.
+    let mut reader = Command::new("unshare");
+    reader.arg("--user").arg(program().get_program()).args(["trades", "--database", &file]);
+    let ended = exit_of(&mut reader);
+    set_mode(0o750).unwrap();
+    must_end(&ended, 1, "it can read only while the reporter has it open");
+    assert!(!ended.1.contains("attempt to write"), "{}", ended.1);
 }
 
 #[test]
