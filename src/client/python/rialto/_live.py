@@ -41,7 +41,8 @@ class Live:
         given = Credentials(source)
         user = user or given.text("ouch", "user")
         self._guard = guard
-        # Whether `close` has found no request waiting. The socket may then hold only the logout.
+        # Whether the last `send`, or `close`, has found no request waiting. After `close` the
+        # socket may then hold only the logout.
         self._has_sent_all = False
         self.session = Trading(given, user, patience, guard, parked, unanswered)
         self._scales = Scales(given, self.session)
@@ -154,10 +155,11 @@ class Live:
 
     def send(self, _time: int, message: bytes) -> None:
         self.session.send(message)
+        self._has_sent_all = not self.session.is_sending()
 
     def deliver(self) -> None:
         """Waits until the socket has all requests, so they leave even if nobody iterates."""
-        while True:
+        while not self._has_sent_all:
             # The plain lock, because a request that has left is no error after a failure or close.
             with self._guard.lock:
                 if self._has_sent_all or not self.session.is_sending():

@@ -73,9 +73,11 @@ class Soup:
 
     def _flush(self) -> None:
         if self.unsent:
-            with suppress(BlockingIOError):
+            try:
                 del self.unsent[: self.socket.send(self.unsent)]
-                self._sent = time.monotonic()
+            except BlockingIOError:
+                return
+            self._sent = time.monotonic()
 
     def read(self) -> bool:
         """Adds the whole packets that have arrived to `packets`. False if no byte has arrived."""

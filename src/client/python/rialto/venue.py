@@ -14,7 +14,8 @@ from collections.abc import Iterator, Mapping
 from contextlib import suppress
 from dataclasses import dataclass, field
 from enum import Enum
-from typing import Final, NamedTuple
+from functools import lru_cache
+from typing import Final, NamedTuple, TypeVar
 from weakref import WeakSet
 
 from . import _options, itch, ouch
@@ -36,6 +37,9 @@ _NUMBER_OF_CARRIED_ORDER = 0x83
 _TIMES_IN_FORCE = {"day": b"0", "gtc": b"1", "ioc": b"3"}
 _CROSS_TYPES = {None: b"N", "open": b"O", "close": b"C", "halt": b"H"}
 _SYMBOL = re.compile("[!-~][ -~]{0,7}")
+_Priced = TypeVar(
+    "_Priced", bound=ouch.Accepted | ouch.Replaced | ouch.Executed | ouch.TradeCorrection
+)
 
 
 class _Price(Enum):
@@ -105,9 +109,9 @@ def connect(
 
 
 def _whole(name: str, value: int, end: int) -> int:
-    if not hasattr(value, "__index__") or not 0 < operator.index(value) < end:
-        raise ValueError(f"{name} must be an int from 1 to {end - 1:,}, not {value!r}")
-    return operator.index(value)
+    if hasattr(value, "__index__") and 0 < (whole := operator.index(value)) < end:
+        return whole
+    raise ValueError(f"{name} must be an int from 1 to {end - 1:,}, not {value!r}")
 
 
 def _limit(price: int | _Price | None) -> int | None:
@@ -124,9 +128,11 @@ def _check_side(side: str) -> None:
         raise ValueError(f"side must be B, S, T or E, not {side!r}")
 
 
-def _check_symbol(symbol: str) -> None:
+@lru_cache(maxsize=1 << 16)
+def _symbol_field(symbol: str) -> bytes:
     if not _SYMBOL.fullmatch(symbol):
         raise ValueError(f"a symbol has 1 to 8 ASCII characters, not {symbol!r}")
+    return symbol.encode().ljust(8)
 
 
 def _forget_trigger(order: Order) -> None:
@@ -231,9 +237,12 @@ class Venue:
             raise ValueError(f"time_in_force must be day, ioc or gtc, not {time_in_force!r}")
         if auction not in _CROSS_TYPES:
             raise ValueError(f"auction must be open, close or halt, not {auction!r}")
-        _check_symbol(symbol)
-        options = {**(options or {}), **({POST_ONLY: b"P"} if post_only else {})}
-        options |= self._stop_option(symbol, stop_price)
+        named = _symbol_field(symbol)
+        options = dict(options) if options else {}
+        if post_only:
+            options[POST_ONLY] = b"P"
+        if stop_price is not None:
+            options |= self._stop_option(symbol, stop_price)
         if display_shares is not None:
             shown = _whole("display_shares", display_shares, 1_000_000)
             options[MAX_FLOOR] = shown.to_bytes(4, "big")
@@ -243,9 +252,10 @@ class Venue:
         if is_immediate and time_in_force == "gtc":
             raise ValueError("a market order never rests: gtc needs a price or a stop price")
         lasts = _TIMES_IN_FORCE["ioc" if is_immediate else time_in_force]
-        display, more = b"N" if hidden else b"Y", appendage(options)
+        display = b"N" if hidden else b"Y"
+        more = appendage(options) if options else b""
         shares = _whole("shares", shares, 1_000_000)
-        terms = side.encode(), shares, symbol.encode().ljust(8), self._to_ouch(symbol, limit)
+        terms = side.encode(), shares, named, self._to_ouch(symbol, limit)
         # The venue ignores a number below one that it has seen, so taking the number and sending
         # the request are one step.
         with self._guard.lock:
@@ -325,13 +335,11 @@ class Venue:
         waits for an auction that is near stays.
         """
         options = {}
-        if symbol is not None:
-            _check_symbol(symbol)
+        named = b" " * 8 if symbol is None else _symbol_field(symbol)
         if side is not None:
             _check_side(side)
             options[SIDE] = side.encode()
         firm = (b"*" if whole_firm else b"").ljust(4)
-        named = (symbol or "").encode().ljust(8)
         more = appendage(options)
         with self._guard.lock:
             self._check_open()
@@ -501,13 +509,14 @@ class Venue:
         if price is None:
             return MARKET_PRICE
         price, scale = _whole("a price (25.10 is 251000)", price, 1 << 32), self._link.scale(symbol)
-        units, rest = divmod(price * 10 ** max(scale, 0), 10 ** max(-scale, 0))
+        units, rest = (price * 10**scale, 0) if scale >= 0 else divmod(price, 10**-scale)
         if rest or units >= MARKET_PRICE:
             raise ValueError(f"{price} has more decimals or digits than a price of {symbol}")
         return int(units)
 
-    def _to_feed(self, symbol: str, price: int) -> int:
-        return to_feed(price, self._link.known_scale(symbol))
+    def _in_feed_unit(self, answer: _Priced, symbol: str) -> _Priced:
+        scale = self._link.known_scale(symbol)
+        return answer._replace(price=to_feed(answer.price, scale)) if scale else answer
 
     def _learn_unseen(self, message: bytes) -> None:
         self._learn(message)
@@ -516,15 +525,27 @@ class Venue:
     def _learn(self, message: bytes) -> ouch.Message:
         """Applies an answer, and returns it with its price in the feed's unit."""
         it = ouch.decode(message)
-        if isinstance(it, (ouch.Accepted, ouch.Replaced)):
-            it = it._replace(price=self._to_feed(it.symbol, it.price))
+        # The most frequent kinds come first.
+        if type(it) is ouch.Accepted:
+            it = self._in_feed_unit(it, it.symbol)
             self._accept(it)
-            if isinstance(it, ouch.Replaced) and STOP_PRICE not in _options.of(message):
+        elif type(it) is ouch.Canceled:
+            if order := self.orders.get(it.number):
+                self._leave(order, order.open - it.shares)
+        elif type(it) is ouch.Executed:
+            if order := self.orders.get(it.number):
+                it = self._in_feed_unit(it, order.symbol)
+                self._fill(order, it.match, it.shares, 0)
+                self._leave(order, order.open - it.shares)
+        elif type(it) is ouch.Replaced:
+            it = self._in_feed_unit(it, it.symbol)
+            self._accept(it)
+            if STOP_PRICE not in _options.of(message):
                 _forget_trigger(self.orders[it.number])
         elif isinstance(it, (ouch.BrokenTrade, ouch.TradeCorrection)):
             if fill := self._fills.get((it.match, it.number)):
                 if isinstance(it, ouch.TradeCorrection):
-                    it = it._replace(price=self._to_feed(fill[0].symbol, it.price))
+                    it = self._in_feed_unit(it, fill[0].symbol)
                 self._fill(fill[0], it.match, getattr(it, "shares", 0), fill[1])
         elif isinstance(it, ouch.AccountAnswer):
             self._number = max(self._number, it.next_number)
@@ -533,12 +554,7 @@ class Venue:
         elif isinstance(it, ouch.Rejected) and it.reason == _NUMBER_OF_CARRIED_ORDER:
             pass  # The order that has this number stays.
         elif order := self.orders.get(getattr(it, "number", 0)):
-            if isinstance(it, ouch.Executed):
-                it = it._replace(price=self._to_feed(order.symbol, it.price))
-                self._fill(order, it.match, it.shares, 0)
-            if isinstance(it, (ouch.Executed, ouch.Canceled)):
-                self._leave(order, order.open - it.shares)
-            elif isinstance(it, (ouch.Modified, ouch.Rejected)):
+            if isinstance(it, (ouch.Modified, ouch.Rejected)):
                 self._leave(order, getattr(it, "shares", 0))
             elif isinstance(it, ouch.Restated):
                 order.reference = it.reference
