@@ -50,7 +50,7 @@ lint_scripts() {
     "${list[@]}" '*.py' "${UNLINTED[@]}" | xargs -0 -r ruff check --no-cache --line-length 100
     "${list[@]}" '*.py' "${UNLINTED[@]}" | xargs -0 -r ruff format --no-cache --line-length 100 --check
     ty check --python-version 3.10 --extra-search-path src/client/python \
-        src/client/python examples/market_maker.py
+        src/client/python examples/market_maker.py benches/python
 }
 
 lint() {

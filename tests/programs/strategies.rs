@@ -10,7 +10,7 @@ use std::{env, fs, thread};
 
 use rialto::client::{Update, Venue};
 use rialto_site::{Random, fails, must_say, prints, rialto, succeeds};
-use serde_json::json;
+use serde_json::{Value, json};
 
 use crate::replay::{MESSAGES, Place, Started, summary};
 
@@ -246,4 +246,18 @@ fn a_strategy_ends_with_a_live_replay() {
     BufReader::new(python.stdout.take().unwrap()).lines().next();
     replay.finish();
     assert!(python.wait().unwrap().success());
+}
+
+#[test]
+fn the_python_benchmark_reports_the_package_and_its_floor() {
+    let place = Place::new();
+    let _venue = sandbox(&place, "--no-page --rate 0");
+    let mut python = within(&place, Command::new("python3"));
+    python.arg(format!("{ROOT}/benches/python/orders.py"));
+    let said = prints(python.args(["GLAS", "800000", "--orders", "20", "--rounds", "2"]));
+    let results: Vec<Value> = said.lines().map(|it| serde_json::from_str(it).unwrap()).collect();
+    assert_eq!(results.iter().map(|it| &it["in_flight"]).collect::<Vec<_>>(), [1, 20]);
+    for key in ["package_per_s", "floor_per_s", "time_over_floor"] {
+        assert!(results.iter().all(|it| it[key].as_f64().unwrap() > 0.0), "{said}");
+    }
 }
