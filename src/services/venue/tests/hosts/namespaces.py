@@ -131,8 +131,10 @@ def operate(host: int, words: list[str]) -> None:
             run(on(host, ["sh", "-ec", typed.replace("0000:81:00.0", "net_af_packet0,iface=card")]))
             # This machine may lack the server's cores, so its threads run unpinned.
             file = HOSTS / "1/etc/rialto/node.toml"
-            text, count = re.subn(r'core = \d+,?|idle = "spin"', "", file.read_text())
-            assert count == 5, text
+            pins = r'(journal_)?core = \d+,?|idle = "spin"'
+            text, count = re.subn(pins, "", file.read_text())
+            # The spinning, four threads of agents, the journal's, and that of the feed over Aeron.
+            assert count == 7, text
             file.write_text(text)
         case ["rialto", "init", *_]:
             run(on(host, words + (["--settings", "dpdk.toml"] if DPDK else [])))
