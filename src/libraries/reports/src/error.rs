@@ -399,9 +399,9 @@ fn sqlite_text(error: &rusqlite::Error) -> String {
     // SQLite's own text speaks of an attempt to write, also to a program that only reads.
     let code = error.sqlite_error().map(|error| error.extended_code.get());
     if code == Some(ffi::SQLITE_READONLY_DIRECTORY) {
-        return "this program may not create the write-ahead log beside the database, so it can \
-                read only while the reporter has it open; wait for the reporter, or allow this \
-                program to write in the directory"
+        return "no reporter has the database open, and this program may not create its \
+                write-ahead log; wait until the reporter has started, or read a copy in a \
+                writable directory"
             .to_owned();
     }
     let remedy = match error.sqlite_error_code() {

@@ -189,7 +189,7 @@ fn a_reader_that_cannot_create_the_write_ahead_log_is_told_to_wait_for_the_repor
     reader.arg("--user").arg(program().get_program()).args(["trades", "--database", &file]);
     let ended = exit_of(&mut reader);
     set_mode(0o750).unwrap();
-    must_end(&ended, 1, "it can read only while the reporter has it open");
+    must_end(&ended, 1, "wait until the reporter has started");
     assert!(!ended.1.contains("attempt to write"), "{}", ended.1);
 }
 
