@@ -219,3 +219,32 @@ def test_an_error_names_each_address_or_the_bad_one(nobody: list[str]) -> None:
     for bad, named in ("", "''"), (f"{nobody[0]},", "''"), (f"host,{nobody[0]}", "'host'"):
         with pytest.raises(RialtoError, match=f"ouch.address .* HOST:PORT.*{named}"):
             connect(bad)
+
+
+def test_the_order_of_another_port_never_stands_for_one_with_its_number(sandbox: Sandbox) -> None:
+    with sandbox.connect() as buyer, sandbox.connect("USR2") as seller:
+        bid = buyer.enter("B", 10, "GLAS", 800_000)
+        offer = seller.enter("S", 77, "GLAS", 900_000)
+        assert bid.number == offer.number
+        with pytest.raises(ValueError, match="of another port or trading day"):
+            seller.cancel(bid)
+        with pytest.raises(ValueError, match="of another port or trading day"):
+            seller.replace(bid, 5, 900_000)
+        with pytest.raises(ValueError, match=r"venue.orders\[number\]"):
+            seller.cancel(offer.number)
+        buyer.cancel(bid)
+    assert (bid.open, list(seller.orders.values()), offer.open) == (0, [offer], 77)
+    with sandbox.connect("USR2") as again:
+        again.cancel(offer)
+    assert not again.orders
+
+
+def test_a_padded_symbol_has_the_position_of_the_plain_one(sandbox: Sandbox) -> None:
+    with sandbox.connect() as buyer, sandbox.connect("USR2") as seller:
+        seller.enter("S", 10, "GLAS", 840_000)
+        hear(seller, ouch.Accepted)
+        for symbol in "GLAS", "GLAS  ":
+            buyer.enter("B", 5, symbol, 840_000)
+        with pytest.raises(ValueError, match="1 to 8 ASCII"):
+            buyer.enter("B", 5, None, 840_000)
+    assert dict(buyer.positions) == {"GLAS": 10}

@@ -55,6 +55,10 @@ class Session:
         self._questions: dict[str, float] = {}
         self._begin()
 
+    def stream(self) -> str:
+        """Names the venue, the port and the day. All their connections have the same name."""
+        return f"{sorted(self._addresses)} {self._login[0]} {self.soup.session}"
+
     def _dial(self, session: str) -> Soup:
         asked = PARKED if self._is_parked else session
         seconds = login_seconds(self._addresses)

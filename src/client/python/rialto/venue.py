@@ -87,6 +87,8 @@ class Order:
     _heirs: "WeakSet[Order] | None" = field(default=None, repr=False)
     # Whether the venue has answered that the cancel waits for an auction.
     _is_cancel_pending: bool = field(default=False, repr=False)
+    # Names the port and the day in which `number` means this order.
+    _stream: str | None = field(default=None, repr=False)
 
 
 def connect(
@@ -130,7 +132,7 @@ def _check_side(side: str) -> None:
 
 @lru_cache(maxsize=1 << 16)
 def _symbol_field(symbol: str) -> bytes:
-    if not _SYMBOL.fullmatch(symbol):
+    if not (isinstance(symbol, str) and _SYMBOL.fullmatch(symbol)):
         raise ValueError(f"a symbol has 1 to 8 ASCII characters, not {symbol!r}")
     return symbol.encode().ljust(8)
 
@@ -178,6 +180,7 @@ class Venue:
         opening: list[Event] = []
         if descriptor := os.environ.get("RIALTO_LOCKSTEP"):
             self._link, self.books = Lockstep(descriptor, self._guard.lock), Books()
+            self._stream = "lockstep"
             for kind, _, message in self._link.opening:
                 if kind == FEED:
                     self.books.apply(event := itch.decode(message))
@@ -191,6 +194,7 @@ class Venue:
             self._link = live = Live(
                 credentials, user, patience, self._unanswered, self._guard, parked
             )
+            self._stream = live.session.stream()
             self.books = live.feed.books if live.feed else Books()
             opening += live.feed.snapshot if live.feed else []
             for message in self._link.history:
@@ -262,7 +266,8 @@ class Venue:
             self._check_open()
             number = self._number
             request = _ENTER.pack(b"O", number, *terms, lasts, display, flags, b" " * 14, len(more))
-            order = Order(number, side, symbol, limit, shares, _terms=(lasts, display, options))
+            order = Order(number, side, symbol.rstrip(), limit, shares, _stream=self._stream)
+            order._terms = lasts, display, options
             self._send(order, request + more)
         self._link.deliver()
         return order
@@ -275,6 +280,7 @@ class Venue:
         `price` is the limit. A waiting stop order keeps its trigger, unless `stop_price` moves it.
         If the replace is rejected or too late, the successor ends, and the order stays as it is.
         """
+        self._check_own(order)
         if order._terms is None:
             raise ValueError("an earlier run entered this order; cancel it, and enter another")
         (lasts, display, options), limit = order._terms, _limit(price)
@@ -293,7 +299,7 @@ class Venue:
         with self._guard.lock:
             if order._successor and order._successor.open and order.open:
                 raise ValueError("this order is being replaced; replace its successor")
-            new = Order(self._number, order.side, order.symbol, limit, 0)
+            new = Order(self._number, order.side, order.symbol, limit, 0, _stream=self._stream)
             new._terms = lasts, display, options
             new._chain = chain = order._chain
             chain[:] = [it for it in chain or [order] if it.open]
@@ -313,6 +319,7 @@ class Venue:
 
         An order and its successors are one: it ends whether or not a replace is accepted.
         """
+        self._check_own(order)
         with self._guard.lock:
             # The venue ignores the cancels of the numbers that the order does not have.
             possible = [it for it in order._chain or [order] if it.open and not it.is_canceling]
@@ -455,6 +462,17 @@ class Venue:
         if self._is_closed:
             raise RialtoError(CLOSED)
 
+    def _check_own(self, order: Order) -> None:
+        """A request names only a number, which means another order on another port or day."""
+        if not isinstance(order, Order):
+            message = f"pass an Order, such as venue.orders[number], not {order!r}"
+            raise ValueError(message)  # noqa: TRY004 (as for all other bad arguments)
+        if order._stream != self._stream:
+            raise ValueError(
+                f"order {order.number} is of another port or trading day; "
+                "this connection's own are in venue.orders"
+            )
+
     def _has_open_orders(self) -> bool:
         return any(it.open for it in self.orders.values())
 
@@ -566,7 +584,8 @@ class Venue:
 
     def _accept(self, it: ouch.Accepted | ouch.Replaced) -> None:
         if not (order := self.orders.get(it.number)):
-            order = self.orders[it.number] = Order(it.number, it.side, it.symbol, None, 0)
+            order = Order(it.number, it.side, it.symbol, None, 0, _stream=self._stream)
+            self.orders[it.number] = order
         asked = order.price if order._request else it.price
         order.price, order.reference = None if it.price == MARKET_PRICE else it.price, it.reference
         if (old := self.orders.get(getattr(it, "original", 0))) and old is not order:
