@@ -71,8 +71,9 @@ for library in $libraries; do
         { say "the package does not depend on that of $library: install dpkg-dev"; exit 1; }
 done
 test -s "$root/usr/share/man/man1/rialto-hw-check.1.gz"
-# The commands of the services, with --help: they do nothing.
-sed -n 's/^ExecSt[a-z]*=//p' "$root"/usr/lib/systemd/system/rialto*.service | while read -r command; do
+# The commands of the services, with --help: they do nothing. A shell may prepare their environment.
+commands=$(sed -n 's/^ExecSt[a-z]*=//p' "$root"/usr/lib/systemd/system/rialto*.service)
+printf '%s\n' "$commands" | sed "s|^/bin/sh -c '.* exec \(.*\)'\$|\1|" | while read -r command; do
     # shellcheck disable=SC2086 # its words
     "$root/usr/bin/"${command% \$OPTIONS} --help >/dev/null || { say "not valid: $command"; exit 1; }
 done
