@@ -56,7 +56,7 @@ class Session:
         self._begin()
 
     def stream(self) -> str:
-        """Names the venue, the port and the day. All their connections have the same name."""
+        """Names the venue by its addresses, the port and the day. A failover keeps the name."""
         return f"{sorted(self._addresses)} {self._login[0]} {self.soup.session}"
 
     def _dial(self, session: str) -> Soup:

@@ -87,7 +87,7 @@ class Order:
     _heirs: "WeakSet[Order] | None" = field(default=None, repr=False)
     # Whether the venue has answered that the cancel waits for an auction.
     _is_cancel_pending: bool = field(default=False, repr=False)
-    # Names the port and the day in which `number` means this order.
+    # Names the venue, the port and the day in which `number` means this order.
     _stream: str | None = field(default=None, repr=False)
 
 
@@ -246,7 +246,7 @@ class Venue:
         if post_only:
             options[POST_ONLY] = b"P"
         if stop_price is not None:
-            options |= self._stop_option(symbol, stop_price)
+            options[STOP_PRICE] = self._stop_field(symbol, stop_price)
         if display_shares is not None:
             shown = _whole("display_shares", display_shares, 1_000_000)
             options[MAX_FLOOR] = shown.to_bytes(4, "big")
@@ -290,8 +290,8 @@ class Venue:
                 "to move the trigger, pass rialto.MARKET and stop_price",
                 stacklevel=2,
             )
-        if STOP_PRICE in options:
-            options = {**options, **self._stop_option(order.symbol, stop_price)}
+        if stop_price is not None and STOP_PRICE in options:
+            options = {**options, STOP_PRICE: self._stop_field(order.symbol, stop_price)}
         elif stop_price is not None:
             warnings.warn("stop_price is ignored: this is no waiting stop order", stacklevel=2)
         more = appendage({**options, KEEP_ORIGINAL: b"Y", KEEP_PLACE: b"Y"})
@@ -469,8 +469,8 @@ class Venue:
             raise ValueError(message)  # noqa: TRY004 (as for all other bad arguments)
         if order._stream != self._stream:
             raise ValueError(
-                f"order {order.number} is of another port or trading day; "
-                "this connection's own are in venue.orders"
+                f"order {order.number} is of another port or trading day, or of a connection with "
+                "another ouch.address; take it from this connection's venue.orders"
             )
 
     def _has_open_orders(self) -> bool:
@@ -518,10 +518,8 @@ class Venue:
                 requests.append((order._canceled_before, 0, _CANCEL.pack(b"X", order.number, 0)))
         return [request for _, _, request in sorted(requests)]
 
-    def _stop_option(self, symbol: str, price: int | None) -> dict[int, bytes]:
-        if price is None:
-            return {}
-        return {STOP_PRICE: self._to_ouch(symbol, price).to_bytes(8, "big")}
+    def _stop_field(self, symbol: str, price: int) -> bytes:
+        return self._to_ouch(symbol, price).to_bytes(8, "big")
 
     def _to_ouch(self, symbol: str, price: int | None) -> int:
         if price is None:
