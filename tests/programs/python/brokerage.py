@@ -92,6 +92,26 @@ def test_a_pending_cancel_is_answered_and_ends_the_order_after_its_auction(
         until(venue, lambda _: not order.open)
 
 
+def test_a_rejected_modify_leaves_a_pending_cancel_pending(sandbox: Sandbox) -> None:
+    def modify() -> None:
+        # Only another program on the port sends these, but its answers are in the port's history.
+        with venue._guard.lock:
+            venue._link.send(venue.now, struct.pack(">cIcIH", b"M", order.number, b"B", 5, 0))
+        venue._link.deliver()
+        assert hear(venue, ouch.CancelRejected).number == order.number
+
+    with sandbox.connect() as venue:
+        order = venue.enter("B", 10, "GLAS", 840_000, auction="close")
+        hear(venue, ouch.Accepted)
+        sandbox.set_phase("closing-auction")
+        modify()
+        assert (order.open, order.is_canceling) == (10, False)
+        venue.cancel(order)
+        hear(venue, ouch.CancelPending)
+        modify()
+        assert (order.open, order.is_canceling) == (10, True)
+
+
 def test_a_bust_changes_the_filled_shares_of_every_successor(sandbox: Sandbox) -> None:
     with sandbox.connect() as maker, sandbox.connect("USR2") as taker:
         orders = [maker.enter("B", 100, "GLAS", 840_000)]
@@ -248,3 +268,22 @@ def test_a_padded_symbol_has_the_position_of_the_plain_one(sandbox: Sandbox) -> 
         with pytest.raises(ValueError, match="1 to 8 ASCII"):
             buyer.enter("B", 5, None, 840_000)
     assert dict(buyer.positions) == {"GLAS": 10}
+
+
+def test_an_argument_of_the_wrong_type_is_named_and_sends_no_order(sandbox: Sandbox) -> None:
+    terms = {"side": "B", "shares": 10, "symbol": "GLAS", "price": 800_000}
+    mistakes = [
+        ({"shares": True}, "shares must be an int"),
+        ({"display_shares": True}, "display_shares must be an int"),
+        ({"price": True}, r"a price \(25.10 is 251000\) must be an int"),
+        ({"stop_price": True}, r"a price \(25.10 is 251000\) must be an int"),
+        ({"symbol": ["GLAS"]}, "1 to 8 ASCII"),
+    ]
+    with sandbox.connect() as venue:
+        for mistake, message in mistakes:
+            with pytest.raises(ValueError, match=message):
+                venue.enter(**terms | mistake)
+        order = venue.enter(**terms)
+        with pytest.raises(ValueError, match="shares must be an int"):
+            venue.replace(order, True, 800_000)
+    assert (order.number, order.open, list(venue.orders.values())) == (1, 10, [order])

@@ -14,7 +14,6 @@ from collections.abc import Iterator, Mapping
 from contextlib import suppress
 from dataclasses import dataclass, field
 from enum import Enum
-from functools import lru_cache
 from typing import Final, NamedTuple, TypeVar
 from weakref import WeakSet
 
@@ -111,7 +110,9 @@ def connect(
 
 
 def _whole(name: str, value: int, end: int) -> int:
-    if hasattr(value, "__index__") and 0 < (whole := operator.index(value)) < end:
+    # A bool is an int, but here it is a comparison's result that was passed by mistake.
+    is_integer = hasattr(value, "__index__") and not isinstance(value, bool)
+    if is_integer and 0 < (whole := operator.index(value)) < end:
         return whole
     raise ValueError(f"{name} must be an int from 1 to {end - 1:,}, not {value!r}")
 
@@ -130,7 +131,6 @@ def _check_side(side: str) -> None:
         raise ValueError(f"side must be B, S, T or E, not {side!r}")
 
 
-@lru_cache(maxsize=1 << 16)
 def _symbol_field(symbol: str) -> bytes:
     if not (isinstance(symbol, str) and _SYMBOL.fullmatch(symbol)):
         raise ValueError(f"a symbol has 1 to 8 ASCII characters, not {symbol!r}")
