@@ -2,7 +2,9 @@
 //! that need a removed one.
 
 use std::fs::{self, File};
+use std::hint::black_box;
 use std::os::unix::fs::MetadataExt as _;
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::thread;
 use std::time::Duration;
 
@@ -401,4 +403,44 @@ fn a_log_without_its_first_segments_is_repaired_from_an_older_copy_but_not_the_r
     File::options().write(true).open(copy.segment(1)).unwrap().set_len(999).unwrap();
     let error = repair(&copy.0, &scratch.0, false, |_, _| ()).unwrap_err();
     assert!(matches!(error, RepairError::CopyBegins { .. }), "{error}");
+}
+
+/// How often the calling thread has slept.
+fn sleeps() -> u64 {
+    let status = fs::read_to_string("/proc/thread-self/status").unwrap();
+    let count = status.lines().find_map(|line| line.strip_prefix("voluntary_ctxt_switches:"));
+    count.unwrap().trim().parse().unwrap()
+}
+
+/// A replica asks for the beginning in each duty cycle, and so do threads of the lowest priority.
+#[test]
+fn a_thread_that_asks_for_the_beginning_never_waits_for_others_that_do() {
+    const OTHERS: usize = 3;
+    let (_scratch, writer) = new_log();
+    let (started, is_done) = (AtomicUsize::new(0), AtomicBool::new(false));
+    let slept = thread::scope(|scope| {
+        for _ in 0..OTHERS {
+            let (reader, started, is_done) = (writer.reader(), &started, &is_done);
+            scope.spawn(move || {
+                started.fetch_add(1, Ordering::Relaxed);
+                while !is_done.load(Ordering::Relaxed) {
+                    black_box(reader.beginning());
+                }
+            });
+        }
+        let reader = writer.reader();
+        while started.load(Ordering::Relaxed) < OTHERS {
+            thread::yield_now();
+        }
+        // The first calls fault in their code, which may sleep.
+        black_box((sleeps(), reader.beginning()));
+        let before = sleeps();
+        for _ in 0..2_000_000 {
+            black_box(reader.beginning());
+        }
+        let slept = sleeps() - before;
+        is_done.store(true, Ordering::Relaxed);
+        slept
+    });
+    assert_eq!(slept, 0);
 }

@@ -16,7 +16,7 @@ pub(crate) mod segment;
 use std::fs::File;
 use std::io;
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, PoisonError, RwLock};
 
 use rialto_protocol::types::{
     FRAME_HEADER_BYTES, FrameChain, FrameError, FrameHeader, LINE_BYTES, Line, Position,
@@ -43,8 +43,9 @@ pub(crate) struct Log {
     pub(crate) index: Arc<FrameIndex>,
     /// Whether the writer opened this log. Its readers are then the node's stages.
     pub(crate) has_local_writer: bool,
-    /// The chain after the retired segments, as far as this process knows.
-    beginning: Mutex<FrameChain>,
+    /// The chain after the retired segments, as far as this process knows. A replica reads it in
+    /// each duty cycle, and must not wait for a background thread that reads it too.
+    beginning: RwLock<FrameChain>,
 }
 
 /// A mapped segment.
@@ -74,7 +75,7 @@ impl Log {
     /// As [`beginning::load`].
     pub(crate) fn new(memory: Arc<LogMemory>, kind: LogKind) -> Result<Self, StoreError> {
         let index = Arc::new(FrameIndex::new(memory.segment_bytes()));
-        let beginning = Mutex::new(beginning::load(memory.directory(), memory.segment_bytes())?);
+        let beginning = RwLock::new(beginning::load(memory.directory(), memory.segment_bytes())?);
         Ok(Self {
             memory,
             kind,
@@ -92,7 +93,7 @@ impl Log {
     pub(crate) fn thaw(self, end: Position) -> io::Result<(LogWriter, Self)> {
         let Self { memory, kind, index, beginning, .. } = self;
         let segment_bytes = memory.segment_bytes();
-        let begin = beginning.lock().unwrap_or_else(PoisonError::into_inner).end;
+        let begin = beginning.read().unwrap_or_else(PoisonError::into_inner).end;
         let lock = memory.into_lock().expect("the walk unmapped its segments");
         let writer = LogWriter::start(lock, segment_bytes, begin, end)?;
         if kind == LogKind::Events {
@@ -105,12 +106,12 @@ impl Log {
 
     /// The chain after the retired segments; empty if none were retired.
     pub(crate) fn beginning(&self) -> FrameChain {
-        *self.beginning.lock().unwrap_or_else(PoisonError::into_inner)
+        *self.beginning.read().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Sets the beginning of the log to the end of `chain`.
     pub(crate) fn begin_after(&self, chain: FrameChain) {
-        *self.beginning.lock().unwrap_or_else(PoisonError::into_inner) = chain;
+        *self.beginning.write().unwrap_or_else(PoisonError::into_inner) = chain;
     }
 
     /// Whether segment `number` was retired, possibly just now by another process.

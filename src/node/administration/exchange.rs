@@ -2,7 +2,7 @@
 //! the copies beside the control file and beside the logs.
 
 use std::path::PathBuf;
-use std::sync::{Arc, Mutex};
+use std::sync::{Arc, RwLock};
 use std::time::{Duration, Instant};
 
 use rialto_config::market::TradingCalendar;
@@ -44,17 +44,17 @@ counter_set! {
 }
 
 /// The identity that this host knows, shared with the replica. It may be ahead of the log of a
-/// host that is catching up.
+/// host that is catching up. The replica must not wait for another thread that reads it.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct KnownIdentity(Arc<Mutex<Option<Identity>>>);
+pub(crate) struct KnownIdentity(Arc<RwLock<Option<Identity>>>);
 
 impl KnownIdentity {
     pub(crate) fn get(&self) -> Option<Identity> {
-        *self.0.lock().expect("a panic ends the process")
+        *self.0.read().expect("a panic ends the process")
     }
 
     fn set(&self, identity: Identity) {
-        *self.0.lock().expect("a panic ends the process") = Some(identity);
+        *self.0.write().expect("a panic ends the process") = Some(identity);
     }
 }
 
