@@ -133,10 +133,13 @@ mod long {
         format!("net_memif{number},role={role},socket={socket}")
     }
 
-    /// The Ethernet address of every voter's port for brokers; only the leader uses it.
-    const FRONT_MAC: MacAddress = MacAddress([2, 0, 0, 0, 0, 1]);
+    /// The Ethernet address of a voter's port for brokers. Each needs its own, because followers
+    /// send probes, from which the switch learns where to forward.
+    fn front_mac(host: u32) -> MacAddress {
+        MacAddress([2, 0, 0, 0, 0, host.try_into().unwrap()])
+    }
 
-    /// A datagram from a broker to a port without a service.
+    /// A datagram from a broker to a port without a service, at the founder, which leads.
     fn flood_frame() -> Vec<u8> {
         let (source, payload) = (Ipv4Addr::new(10, 9, 0, 66), [0; 1_000]);
         let ip = Ipv4Header {
@@ -148,7 +151,8 @@ mod long {
         };
         let udp = UdpHeader { source_port: 9_200, destination_port: 9_200 }.emit(&ip, &payload);
         let source = MacAddress([2, 0, 0, 0, 0, 66]);
-        let header = EthernetHeader { destination: FRONT_MAC, source, ether_type: ETHER_TYPE_IPV4 };
+        let header =
+            EthernetHeader { destination: front_mac(1), source, ether_type: ETHER_TYPE_IPV4 };
         [&header.emit()[..], &ip.emit(), &udp, &payload].concat()
     }
 
@@ -178,8 +182,9 @@ mod long {
                 ));
                 if host != OBSERVER {
                     let front = memif(0, "client", &format!("front{host}"));
+                    let mac = front_mac(host);
                     site.configure(&format!(
-                        "dpdk.device = '{front},mac=02:00:00:00:00:01'
+                        "dpdk.device = '{front},mac={mac}'
                          feed.group = '239.9.9.9:9100'
                          [order_entry]
                          backend = 'dpdk'
