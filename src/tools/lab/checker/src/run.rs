@@ -1,6 +1,7 @@
 //! One run: builds the venue, lets faults happen while clients trade, and brings it to rest.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 use std::{fs, thread};
@@ -147,6 +148,8 @@ pub(crate) struct Run {
     pub(crate) random: Random,
     /// Keys and secrets that must stay refused, with the index of their record.
     pub(crate) revoked: Vec<(usize, Revoked)>,
+    /// How often each day's directory in a host's archive was damaged.
+    pub(crate) decays: BTreeMap<PathBuf, u32>,
     /// Set by `--alerts`.
     pub(crate) watch: Option<Watch>,
 }
@@ -232,6 +235,7 @@ impl Run {
             shared,
             random: Random::new(seed, "faults"),
             revoked: Vec::new(),
+            decays: BTreeMap::new(),
             watch: None,
         })
     }

@@ -21,15 +21,19 @@ use crate::market::REPLAYER;
 use crate::run::Run;
 
 const BLOCK_BYTES: u64 = 4_096;
+/// A host repairs one day of its archive this often. Then it takes its disk for failing.
+const DECAYS_OF_DAY_MAX: u32 = 3;
 
 impl Run {
     /// Flips a bit or zeroes a block, in a log or in the archive.
     pub(super) fn decay(&mut self, is_block: bool) -> Result<(), Failure> {
         let (host, site) = (self.victim()?, self.shared.site.clone());
-        let days = sessions(&site.data(host).join("archive"))?;
+        let mut days = sessions(&site.data(host).join("archive"))?;
+        days.retain(|(_, day)| self.decays.get(day).is_none_or(|count| *count < DECAYS_OF_DAY_MAX));
         let place = self.random.pick(&["commands", "commands", "events", "events", "archive"]);
         let day = days.get(self.random.below(days.len().max(1))).filter(|_| place == "archive");
         let (path, used) = if let Some((_, day)) = day {
+            *self.decays.entry(day.clone()).or_default() += 1;
             self.await_copies()?;
             let files = verify_copy(day)?.files;
             let file = &files[self.random.below(files.len())];
