@@ -276,8 +276,9 @@ def test_an_argument_of_the_wrong_type_is_named_and_sends_no_order(sandbox: Sand
         ({"shares": True}, "shares must be an int"),
         ({"display_shares": True}, "display_shares must be an int"),
         ({"price": True}, r"a price \(25.10 is 251000\) must be an int"),
-        ({"stop_price": True}, r"a price \(25.10 is 251000\) must be an int"),
+        ({"stop_price": True}, r"stop_price \(25.10 is 251000\) must be an int"),
         ({"symbol": ["GLAS"]}, "1 to 8 ASCII"),
+        ({"price": None}, "empty side of a book or of a misspelled symbol"),
     ]
     with sandbox.connect() as venue:
         for mistake, message in mistakes:
@@ -287,3 +288,13 @@ def test_an_argument_of_the_wrong_type_is_named_and_sends_no_order(sandbox: Sand
         with pytest.raises(ValueError, match="shares must be an int"):
             venue.replace(order, True, 800_000)
     assert (order.number, order.open, list(venue.orders.values())) == (1, 10, [order])
+
+
+def test_replace_takes_the_same_integers_as_enter(sandbox: Sandbox) -> None:
+    class Lots:
+        def __index__(self) -> int:
+            return 100
+
+    with sandbox.connect() as venue:
+        order = venue.replace(venue.enter("B", Lots(), "GLAS", 800_000), Lots(), 810_000)
+    assert (order.open, order.price) == (100, 810_000)

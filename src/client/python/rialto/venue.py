@@ -120,7 +120,7 @@ def _whole(name: str, value: int, end: int) -> int:
 def _limit(price: int | _Price | None) -> int | None:
     if price is None:
         raise ValueError(
-            "the price is None, as that of an empty side of a book is; "
+            "the price is None, as that of an empty side of a book or of a misspelled symbol is; "
             "pass rialto.MARKET for a market order"
         )
     return None if isinstance(price, _Price) else price
@@ -230,11 +230,12 @@ class Venue:
         auction: str | None = None,
         options: Mapping[int, bytes] | None = None,
     ) -> Order:
-        """Sends an order: side B buys, S sells, T sells short. The price may be `MARKET`.
+        """Sends an order: side B buys, S sells, T sells short, and E sells short exempt.
 
-        `time_in_force` is day, ioc or gtc. A `stop_price` makes a stop order, and `display_shares`
-        an iceberg that shows so many at a time. `auction` is open, close or halt: the order trades
-        only in that auction. `options` are further ones of OUCH, by their tags.
+        The price may be `MARKET`. `time_in_force` is day, ioc or gtc. A `stop_price` makes a stop
+        order, and `display_shares` an iceberg that shows so many at a time. `auction` is open,
+        close or halt: the order trades only in that auction. `options` are further ones of OUCH, by
+        their tags.
         """
         _check_side(side)
         if time_in_force not in _TIMES_IN_FORCE:
@@ -295,7 +296,8 @@ class Venue:
         elif stop_price is not None:
             warnings.warn("stop_price is ignored: this is no waiting stop order", stacklevel=2)
         more = appendage({**options, KEEP_ORIGINAL: b"Y", KEEP_PLACE: b"Y"})
-        terms = _whole("shares", shares, 1_000_000), self._to_ouch(order.symbol, limit), lasts
+        shares = _whole("shares", shares, 1_000_000)
+        terms = shares, self._to_ouch(order.symbol, limit), lasts
         with self._guard.lock:
             if order._successor and order._successor.open and order.open:
                 raise ValueError("this order is being replaced; replace its successor")
@@ -519,12 +521,13 @@ class Venue:
         return [request for _, _, request in sorted(requests)]
 
     def _stop_field(self, symbol: str, price: int) -> bytes:
-        return self._to_ouch(symbol, price).to_bytes(8, "big")
+        return self._to_ouch(symbol, price, "stop_price").to_bytes(8, "big")
 
-    def _to_ouch(self, symbol: str, price: int | None) -> int:
+    def _to_ouch(self, symbol: str, price: int | None, name: str = "a price") -> int:
         if price is None:
             return MARKET_PRICE
-        price, scale = _whole("a price (25.10 is 251000)", price, 1 << 32), self._link.scale(symbol)
+        price = _whole(f"{name} (25.10 is 251000)", price, 1 << 32)
+        scale = self._link.scale(symbol)
         units, rest = (price * 10**scale, 0) if scale >= 0 else divmod(price, 10**-scale)
         if rest or units >= MARKET_PRICE:
             raise ValueError(f"{price} has more decimals or digits than a price of {symbol}")
