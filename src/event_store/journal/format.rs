@@ -21,6 +21,8 @@ pub(super) const HEADER_BLOCKS: usize = 2;
 /// Limits of the size of the file. A quarter of the smaller one holds many of the longest frames.
 const FILE_BYTES_MIN: u64 = 4 << 20;
 const FILE_BYTES_MAX: u64 = 64 << 20;
+/// No log reaches this position, and arithmetic on a lower one does not overflow.
+pub(super) const POSITION_MAX: Position = Position(1 << 63);
 
 /// The size of the journal of a log with segments of this size.
 #[must_use]
@@ -180,7 +182,8 @@ impl Header {
             let sizes = ((HEADER_BLOCKS + 1) * BLOCK_BYTES) as u64..=FILE_BYTES_MAX;
             let is_sound = sector.is_sound(number * BLOCK_SECTORS)
                 && header.magic == MAGIC
-                && sizes.contains(&header.file_bytes);
+                && sizes.contains(&header.file_bytes)
+                && header.base < POSITION_MAX;
             is_sound.then_some(header)
         })
     }

@@ -18,10 +18,10 @@ use zerocopy::{FromZeros as _, IntoBytes as _};
 
 use super::format::{
     BLOCK_BYTES, BLOCK_SECTORS, Block, Extent, HEADER_BLOCKS, Header, JOURNAL_FILE, JournalId,
-    SECTOR_DATA_BYTES, Sector,
+    POSITION_MAX, SECTOR_DATA_BYTES, Sector,
 };
 use crate::log::{beginning, format_of};
-use crate::{FrameCheck, LogKind, SEGMENT_BYTES_MAX, StoreError};
+use crate::{FrameCheck, LogKind, StoreError};
 
 /// Why a journal cannot prove that the log has all confirmed commands.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
@@ -292,7 +292,7 @@ impl Ring {
         let sectors = sector.write.blocks() * BLOCK_SECTORS;
         from.0.is_multiple_of(LINE_BYTES as u64)
             && (self.header.base..to).contains(&from)
-            && to.0 < u64::MAX - SEGMENT_BYTES_MAX
+            && to < POSITION_MAX
             && sectors <= self.is_sound.len()
             && (sector.index as usize) < sectors
     }
