@@ -417,10 +417,11 @@ fn sleeps() -> u64 {
 fn a_thread_that_asks_for_the_beginning_never_waits_for_others_that_do() {
     const OTHERS: usize = 3;
     let (_scratch, writer) = new_log();
-    let (started, is_done) = (AtomicUsize::new(0), AtomicBool::new(false));
+    let started = &AtomicUsize::new(0);
+    let is_done = &AtomicBool::new(false);
     let slept = thread::scope(|scope| {
         for _ in 0..OTHERS {
-            let (reader, started, is_done) = (writer.reader(), &started, &is_done);
+            let reader = writer.reader();
             scope.spawn(move || {
                 started.fetch_add(1, Ordering::Relaxed);
                 while !is_done.load(Ordering::Relaxed) {
@@ -433,7 +434,8 @@ fn a_thread_that_asks_for_the_beginning_never_waits_for_others_that_do() {
             thread::yield_now();
         }
         // The first calls fault in their code, which may sleep.
-        black_box((sleeps(), reader.beginning()));
+        black_box(sleeps());
+        black_box(reader.beginning());
         let before = sleeps();
         for _ in 0..2_000_000 {
             black_box(reader.beginning());
