@@ -47,6 +47,13 @@ impl Position {
     pub const fn plus(self, bytes: u64) -> Self {
         Self(self.0 + bytes)
     }
+
+    /// Whether a frame or a record can begin or end at this stored position.
+    #[doc(hidden)]
+    #[must_use]
+    pub const fn is_possible(self) -> bool {
+        self.0 < STORED_NUMBER_LIMIT && self.0.is_multiple_of(LINE_BYTES as u64)
+    }
 }
 
 impl fmt::Display for Position {
@@ -68,6 +75,17 @@ pub const FRAME_PAYLOAD_LINES_MAX: usize = FRAME_PAYLOAD_BYTES_MAX / LINE_BYTES;
 pub const FRAME_BYTES_MAX: u64 = (FRAME_HEADER_BYTES + FRAME_PAYLOAD_BYTES_MAX) as u64;
 /// The most commands in a frame of the command log.
 pub const FRAME_COMMANDS_MAX: usize = 64;
+
+/// No position, sequence, index or count of a log reaches this. A checksum does not prove that a
+/// stored number is in range, so parsers refuse higher ones, and later arithmetic cannot overflow.
+#[doc(hidden)]
+pub const STORED_NUMBER_LIMIT: u64 = 1 << 62;
+/// As [`STORED_NUMBER_LIMIT`], for terms.
+#[doc(hidden)]
+pub const STORED_TERM_LIMIT: u32 = 1 << 31;
+/// As [`STORED_NUMBER_LIMIT`], for log times. The clocks of Linux end there, in the year 2262.
+#[doc(hidden)]
+pub const STORED_TIME_LIMIT: Nanos = Nanos(1 << 63);
 
 const MAGIC: u16 = 0x4C52; // "RL"
 const VERSION: u8 = 1;
@@ -124,7 +142,7 @@ const _: () = assert!(size_of::<FrameHeader>() == FRAME_HEADER_BYTES);
 /// Why bytes are not a valid frame.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum FrameError {
-    /// The magic, version, kind or size has a value that this version never writes.
+    /// The magic, version, kind or a number has a value that this version never writes.
     #[error("not a frame header")]
     Header,
     /// The header's own checksum does not match.
@@ -162,7 +180,12 @@ impl FrameHeader {
             && (FrameKind::Normal as u8..=FrameKind::Noop as u8).contains(&self.kind)
             && payload_bytes <= FRAME_PAYLOAD_BYTES_MAX
             && payload_bytes.is_multiple_of(LINE_BYTES)
-            && usize::from(self.count) <= payload_bytes / LINE_BYTES;
+            && usize::from(self.count) <= payload_bytes / LINE_BYTES
+            && self.start.is_possible()
+            && self.index < STORED_NUMBER_LIMIT
+            && (1..STORED_NUMBER_LIMIT).contains(&self.first_sequence)
+            && self.term < STORED_TERM_LIMIT
+            && self.time < STORED_TIME_LIMIT;
         if !sound {
             return Err(FrameError::Header);
         }
@@ -229,6 +252,19 @@ impl FrameChain {
             term: 0,
             time: Nanos::ZERO,
         }
+    }
+
+    /// Whether a log can end like this. Ask it of every chain that is read from a file.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn is_possible(&self) -> bool {
+        self.segment_bytes.is_power_of_two()
+            && (FRAME_BYTES_MAX..STORED_NUMBER_LIMIT).contains(&self.segment_bytes)
+            && self.end.is_possible()
+            && self.index < STORED_NUMBER_LIMIT
+            && (1..STORED_NUMBER_LIMIT).contains(&self.next_sequence)
+            && self.term < STORED_TERM_LIMIT
+            && self.time < STORED_TIME_LIMIT
     }
 
     /// Where the next frame starts: directly after the last, or in the next segment if the current
@@ -401,6 +437,23 @@ mod tests {
             let mut damaged = header;
             damaged.as_mut_bytes()[bit / 8] ^= 1 << (bit % 8);
             assert!(damaged.check().is_err(), "bit {bit}");
+        }
+    }
+
+    #[test]
+    fn a_number_out_of_range_is_refused_although_the_checksum_is_valid() {
+        let sound = FrameChain::empty(SEGMENT).seal(FrameKind::Normal, cause(1), 1, &[Line::ZERO]);
+        for mut forged in [
+            FrameHeader { start: Position(u64::MAX - 63), ..sound },
+            FrameHeader { start: Position(65), ..sound },
+            FrameHeader { index: u64::MAX, ..sound },
+            FrameHeader { first_sequence: u64::MAX, ..sound },
+            FrameHeader { first_sequence: 0, ..sound },
+            FrameHeader { term: u32::MAX, ..sound },
+            FrameHeader { time: Nanos::MAX, ..sound },
+        ] {
+            forged.header_crc = forged.crc();
+            assert_eq!(forged.check(), Err(FrameError::Header), "{forged:?}");
         }
     }
 
