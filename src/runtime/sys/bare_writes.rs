@@ -7,6 +7,8 @@ use std::path::Path;
 
 use memmap2::MmapMut;
 
+use super::uncached::open_direct_if_possible;
+
 /// Each write begins a new block, and fills whole blocks.
 pub const BLOCK_BYTES: usize = 4_096;
 /// The largest write.
@@ -35,14 +37,9 @@ impl RingFile {
     /// If `mib` is 0.
     pub fn create(directory: &Path, mib: u64) -> io::Result<Self> {
         assert!(mib > 0, "the file has room for the largest write");
-        let open = |more_flags| {
-            let flags = libc::O_TMPFILE | libc::O_DSYNC | more_flags;
-            File::options().write(true).mode(0o600).custom_flags(flags).open(directory)
-        };
-        let file = match open(libc::O_DIRECT) {
-            Err(error) if error.raw_os_error() == Some(libc::EINVAL) => open(0)?,
-            opened => opened?,
-        };
+        let flags = libc::O_TMPFILE | libc::O_DSYNC;
+        let file =
+            open_direct_if_possible(File::options().write(true).mode(0o600), flags, directory)?;
         let mut buffer = MmapMut::map_anon(WRITE_BYTES_MAX)?;
         // Some storage only notes that a block is full of zeroes.
         for (byte, value) in buffer.iter_mut().zip((1..=251).cycle()) {

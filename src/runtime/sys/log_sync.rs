@@ -10,7 +10,7 @@
 use std::fs::File;
 use std::io;
 use std::ops::Range;
-use std::os::unix::fs::{FileExt as _, OpenOptionsExt as _};
+use std::os::unix::fs::FileExt as _;
 use std::path::Path;
 use std::time::SystemTime;
 
@@ -18,6 +18,7 @@ use memmap2::{MmapMut, MmapOptions, MmapRaw};
 
 use super::file;
 use super::sectors::{BLOCK_BYTES, is_unreadable};
+use super::uncached::open_direct;
 
 /// A mapped file whose ranges can be made durable.
 #[derive(Debug)]
@@ -116,8 +117,7 @@ fn write_file_again(
     direct_end: u64,
 ) -> io::Result<()> {
     let mut bytes = MmapMut::map_anon(PART_BYTES)?;
-    let direct = File::options().write(true).custom_flags(libc::O_DIRECT).open(path).map(Some);
-    let mut direct = direct.or_else(no_direct)?;
+    let direct = open_direct(File::options().write(true), 0, path)?;
     let blocks_end = direct_end / BLOCK_BYTES * BLOCK_BYTES;
     let mut at = range.start / PART_BYTES as u64 * PART_BYTES as u64;
     while at < range.end {
@@ -133,15 +133,11 @@ fn write_file_again(
             }
             read => read?,
         }
-        if let Some(to) = direct.as_ref().filter(|_| is_direct)
-            && let Err(error) = to.write_all_at(part, at)
-        {
-            // The cache may have dropped the pages already: put their bytes back.
+        let to = direct.as_ref().filter(|_| is_direct).unwrap_or(file);
+        if let Err(error) = to.write_all_at(part, at) {
+            // A direct write may have dropped the cached pages already: put their bytes back.
             file.write_all_at(part, at)?;
-            direct = no_direct(error)?;
-        }
-        if direct.is_none() || !is_direct {
-            file.write_all_at(part, at)?;
+            return Err(error);
         }
         at += part.len() as u64;
     }
@@ -159,11 +155,6 @@ fn write_readable_again(file: &File, part: &mut [u8], mut offset: u64) -> io::Re
         offset += BLOCK_BYTES;
     }
     Ok(())
-}
-
-/// `None` for a file system without direct writes.
-fn no_direct(error: io::Error) -> io::Result<Option<File>> {
-    if error.raw_os_error() == Some(libc::EINVAL) { Ok(None) } else { Err(error) }
 }
 
 /// The offset after the last byte that is not zero, or after the last part that is unreadable.

@@ -6,10 +6,11 @@
 use std::fs::File;
 use std::io::{self, Read};
 use std::os::fd::AsRawFd as _;
-use std::os::unix::fs::{FileExt as _, OpenOptionsExt as _};
+use std::os::unix::fs::FileExt as _;
 use std::path::PathBuf;
 
 use super::file;
+use super::uncached::{open_direct, open_direct_if_possible};
 
 /// The unit in which a file is unreadable. Direct I/O is aligned to it.
 pub const BLOCK_BYTES: u64 = 4_096;
@@ -65,7 +66,7 @@ pub(super) fn cache_alone(file: &File, offset: u64) -> io::Result<()> {
     let mut block = Block([0; _]);
     let start = offset - offset % BLOCK_BYTES;
     // Without direct I/O, the read below decides.
-    if let Ok(direct) = File::options().read(true).custom_flags(libc::O_DIRECT).open(alias(file)) {
+    if let Some(direct) = open_direct(File::options().read(true), 0, &alias(file))? {
         direct.read_at(&mut block.0, start)?;
     }
     // Advice holds for an open file, so the caller's keeps its readahead.
@@ -94,8 +95,7 @@ pub fn write_unreadable(file: &File, bytes: &[u8], offset: u64) -> io::Result<()
         let (piece, after) = rest.split_at(rest.len().min(block.0.len() - skipped));
         if read_exact_at(&readable, &mut [0], at).is_err_and(|error| is_unreadable(&error)) {
             block.0[skipped..][..piece.len()].copy_from_slice(piece);
-            let direct = File::options().write(true).custom_flags(libc::O_DIRECT).open(alias(file));
-            let direct = direct.or_else(|_| file.try_clone())?;
+            let direct = open_direct_if_possible(File::options().write(true), 0, &alias(file))?;
             direct.write_all_at(&block.0, at - skipped as u64)?;
         }
         at += piece.len() as u64;
