@@ -63,14 +63,7 @@ pub(crate) fn load(directory: &Path, segment_bytes: u64) -> Result<FrameChain, S
     let Ok(found) = Beginning::read_from_bytes(&bytes) else {
         return Err(StoreError::Beginning { path });
     };
-    let is_sound = found.magic == MAGIC
-        && found.crc == found.crc()
-        && found.segment_bytes == segment_bytes
-        && found.position.0.is_multiple_of(segment_bytes);
-    if !is_sound {
-        return Err(StoreError::Beginning { path });
-    }
-    Ok(FrameChain {
+    let chain = FrameChain {
         segment_bytes,
         end: found.position,
         next_sequence: found.sequence,
@@ -78,7 +71,14 @@ pub(crate) fn load(directory: &Path, segment_bytes: u64) -> Result<FrameChain, S
         index: found.index,
         term: found.term,
         time: found.time,
-    })
+    };
+    let is_sound = found.magic == MAGIC
+        && found.crc == found.crc()
+        && found.segment_bytes == segment_bytes
+        && found.position > Position::FIRST
+        && found.position.0.is_multiple_of(segment_bytes)
+        && chain.is_possible();
+    if is_sound { Ok(chain) } else { Err(StoreError::Beginning { path }) }
 }
 
 /// The chain after the retired segments of the log in `directory`, whose frames may be damaged.

@@ -222,7 +222,8 @@ impl LogMemory {
     #[must_use]
     pub fn routine(&self, at: Position) -> Option<Range<Position>> {
         let Bound::Live(positions) = &self.bound else { return None };
-        let ahead = positions.routines().filter(|range| range.end > range.start.max(at));
+        let possible = positions.routines().filter(|range| range.end.is_possible());
+        let ahead = possible.filter(|range| range.end > range.start.max(at));
         ahead.min_by_key(|range| range.start)
     }
 

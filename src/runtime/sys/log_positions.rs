@@ -193,6 +193,9 @@ impl Positions {
     fn is_of(&self, boot: BootId) -> bool {
         BOOT_WORDS.map(|word| self.load(word)) == boot_words(boot)
             && self.load(MAGIC_WORD) == POSITIONS_MAGIC
+            && [APPEND_WORD, COMMIT_WORD]
+                .iter()
+                .all(|&word| Position(self.load(word)).is_possible())
             && self.is_cached()
     }
 
