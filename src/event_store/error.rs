@@ -13,6 +13,12 @@ use rialto_runtime::sys::file;
 use crate::JournalFault;
 use crate::log::segment::{LogKind, SEGMENT_BYTES_MAX, SEGMENT_BYTES_MIN};
 
+/// The remedy for a node's file that is missing, damaged, or not of the same moment as the others.
+pub(crate) const PUT_BACK_OR_ACCEPT: &str = "Nothing was changed. Put back the files as the node \
+    has last written them; an earlier copy will not do. Otherwise start once with `rialto run \
+    --new-incarnation`. A host of a cluster then gets the log from the others. A lone node may lose \
+    its last confirmed orders, cancels all open ones, and begins a new session";
+
 /// Why a log cannot be opened, extended or read.
 #[derive(Debug, thiserror::Error)]
 pub enum StoreError {
@@ -116,8 +122,8 @@ pub enum StoreError {
     },
     /// No segment has a valid header, so the size of the segments is unknown.
     #[error(
-        "{}: no segment has a valid header, so their contents are unknown; restore them from a \
-         copy", path.display()
+        "{}: no segment has a valid header, so their contents are unknown; repair the log with \
+         `rialto log repair --from` a copy", path.display()
     )]
     NoFormat {
         /// The directory.
@@ -127,7 +133,7 @@ pub enum StoreError {
     #[error(
         "{}: the frame at position {position}, after index {index} and before sequence {sequence}, \
          is damaged: {damage}; the log was not changed; repair it with `rialto log repair --from` \
-         a copy", path.display()
+         a copy that has this frame", path.display()
     )]
     Damaged {
         /// The segment of the frame.
@@ -143,15 +149,92 @@ pub enum StoreError {
     },
     /// The page cache was lost, and the journal does not prove that the log is whole.
     #[error(
-        "{}: the journal {fault}, and the last confirmed orders may have been only in it; nothing \
-         was changed. Put the right file back, or accept the loss with `rialto run \
-         --new-incarnation`, which cancels all open orders and begins a new session", path.display()
+        "{}: the journal {fault}, and the last confirmed orders may have been only in it. \
+         {PUT_BACK_OR_ACCEPT}", path.display()
     )]
     Journal {
         /// The journal.
         path: PathBuf,
         /// What is wrong with it.
         fault: JournalFault,
+    },
+    /// The name of a running node's journal no longer leads to the file that the node writes.
+    #[error(
+        "{}: the journal was removed or replaced while the node ran, so a power cut would have \
+         lost confirmed orders. The node has stopped, and the segments have all of them: start it \
+         again, and leave that file alone", path.display()
+    )]
+    JournalReplaced {
+        /// The journal.
+        path: PathBuf,
+    },
+    /// The command log is empty, but the control file says that it was durable.
+    #[error(
+        "the log in {} is empty, but according to the control file it was durable up to position \
+         {durable}. Nothing was changed. Bring the directory back as the node has last written it. \
+         Otherwise, if other hosts have the log, start once with --new-incarnation to fetch it. A \
+         lone venue needs `rialto restore` with a backup, which undoes all later trades; a bare \
+         node can give up all its data with --new-incarnation --market FILE", path.display()
+    )]
+    LogMissing {
+        /// The log's directory.
+        path: PathBuf,
+        /// The position up to which it was durable.
+        durable: Position,
+    },
+    /// There is a log, but its control file is missing.
+    #[error(
+        "there is a log in {}, but no control file {}. {PUT_BACK_OR_ACCEPT}",
+        path.display(), control.display()
+    )]
+    ControlMissing {
+        /// The log's directory.
+        path: PathBuf,
+        /// The control file.
+        control: PathBuf,
+    },
+    /// The command log has frames of a later start or election than the control file knows.
+    #[error(
+        "{}: the control file is older than the log in {}, or they are not of the same node. \
+         {PUT_BACK_OR_ACCEPT}", control.display(), path.display()
+    )]
+    OlderControl {
+        /// The log's directory.
+        path: PathBuf,
+        /// The control file.
+        control: PathBuf,
+    },
+    /// The journal and the control file were not written together.
+    #[error(
+        "the journal {} and the control file {} do not belong together: one is an earlier copy, or \
+         of another node. {PUT_BACK_OR_ACCEPT}", path.display(), control.display()
+    )]
+    OtherJournal {
+        /// The journal.
+        path: PathBuf,
+        /// The control file.
+        control: PathBuf,
+    },
+    /// The event log has events whose commands the command log lacks.
+    #[error(
+        "the log in {} has events of commands that the log in {} and its journal lack: commands \
+         were lost, or the logs are not of the same node. {PUT_BACK_OR_ACCEPT}",
+        path.display(), commands.display()
+    )]
+    OtherEvents {
+        /// The event log's directory.
+        path: PathBuf,
+        /// The command log's directory.
+        commands: PathBuf,
+    },
+    /// A file has the name of a segment, but is none.
+    #[error(
+        "{}: this file is no segment of the log, although it is named like one: move it out of the \
+         directory", path.display()
+    )]
+    Stray {
+        /// The file.
+        path: PathBuf,
     },
     /// The page cache was lost, and no node has copied the journal into the segments since.
     #[error(
@@ -247,6 +330,9 @@ pub enum Damage {
     /// [`Options::last_index`](crate::Options::last_index).
     #[error("it comes after the last valid index")]
     BehindLast,
+    /// The journal's frame at this position does not continue the frames before it.
+    #[error("the journal does not continue the segments, which may be of another node")]
+    NotJournaled,
 }
 
 fn host_name() -> String {

@@ -12,7 +12,8 @@
 //! | `log` | the mapped segments that writer and readers share, from preparation to retirement |
 //! | `journal` | makes commands durable before their commit |
 //! | `durability` | syncs of the segments |
-//! | `integrity` | recovery at a start, checks and repairs |
+//! | `examination` | what a start finds: whether a stopped node's files have all confirmed commands |
+//! | `integrity` | finds the end of a log; checks and repairs |
 //! | `node_state` | control file, identity and snapshots |
 //! | `copies` | copies of a log on other nodes and in the archive |
 //! | `following` | cursors, digests and freshness for programs that follow the logs |
@@ -46,6 +47,7 @@
 mod copies;
 mod durability;
 mod error;
+mod examination;
 mod following;
 mod indexed;
 mod integrity;
@@ -65,6 +67,7 @@ pub use durability::background::BackgroundSyncParts;
 pub use durability::background::{BackgroundSync, Watermark};
 pub use durability::rewriting::{sync_committed, write_again};
 pub use error::{Damage, StoreError};
+pub use examination::{Examination, Finding, StoppedLog, examine, has_kept_memory};
 pub use following::cursor::{Cursor, Place};
 pub use following::digest::Digests;
 pub use following::node_counters::NodeCounters;

@@ -46,8 +46,7 @@ pub struct Options {
     pub durable: Position,
     /// Length of the part after `durable` whose pages may have reached the disk in any order,
     /// because the machine failed before they were synced. Sound frames in this part after a damage
-    /// do not prove that the log was complete. The log is then cut at the damage, and the rest is
-    /// kept in a file. 0 if only the process can have ended.
+    /// do not prove that the log was complete. The log is then cut at the damage. 0 if only the process can have ended.
     pub unsynced: u64,
     /// Frames with a higher index are cut in the same way, with all later frames. For an event log
     /// that has events of lost commands.
@@ -56,6 +55,9 @@ pub struct Options {
     /// it and in the [`CHECKED_AGAIN_BYTES`] before it are checked, if the earlier ones are durable
     /// or the log was open up to it since the machine's boot.
     pub landmark: Option<Landmark>,
+    /// Whether complete frames that are cut go into a file first. Frames that were never confirmed,
+    /// or that are derived again, need none.
+    pub keeps_torn: bool,
 }
 
 impl Options {
@@ -69,6 +71,7 @@ impl Options {
             unsynced: 0,
             last_index: u64::MAX,
             landmark: None,
+            keeps_torn: true,
         }
     }
 
@@ -182,6 +185,7 @@ impl Writer {
         // Complete frames after the end are saved to a file before `resume` erases them.
         if let Some(torn) = &mut recovered.torn
             && torn.frames > 0
+            && options.keeps_torn
         {
             torn.kept = Some(keep_after(&frozen, end)?);
         }

@@ -10,7 +10,7 @@ use rialto_consensus::aeron::AeronError;
 use rialto_consensus::udp::UdpError;
 use rialto_engine::{CommandError, RecoveryError};
 use rialto_event_store::{ControlError, SnapshotFileError, StoreError};
-use rialto_protocol::types::{Date, Position};
+use rialto_protocol::types::Date;
 use rialto_restart::RestartError;
 use rialto_runtime::agent::AgentError;
 
@@ -68,20 +68,9 @@ pub enum NodeError {
         /// The error of the operating system.
         source: io::Error,
     },
-    /// The command log is empty, but the control file says that it was durable.
-    #[error(
-        "the log in {} is empty, but according to the control file it was durable up to position \
-         {durable}: if other hosts have the log, start once with --new-incarnation to fetch it; \
-         otherwise restore it from a copy, or give up all its data with --new-incarnation \
-         --market FILE",
-        directory.display()
-    )]
-    LogGone {
-        /// The logs' directory.
-        directory: PathBuf,
-        /// The position up to which it was durable.
-        durable: Position,
-    },
+    /// The command log of a lone node is damaged.
+    #[error("{0}. Without one, `rialto restore` a backup, which undoes all later trades")]
+    OnlyCopyDamaged(#[source] StoreError),
     /// The event log is damaged, and cannot be derived again because the first commands were
     /// retired.
     #[error(
@@ -96,18 +85,6 @@ pub enum NodeError {
         directory: PathBuf,
         /// The defect that was found.
         why: String,
-    },
-    /// There is a log, but its control file is missing.
-    #[error(
-        "there is a log in {}, but no control file in {}: restore it from a copy; to continue \
-         without it, under a new session id, start with --new-incarnation",
-        directory.display(), control.display()
-    )]
-    ControlGone {
-        /// The logs' directory.
-        directory: PathBuf,
-        /// The control file's directory.
-        control: PathBuf,
     },
     /// The node belonged to a cluster, and its configuration has none.
     #[error(
@@ -156,8 +133,8 @@ pub enum NodeError {
         /// The error of the operating system.
         source: io::Error,
     },
-    /// The directory of a log cannot be renamed.
-    #[error("cannot rename {}: {source}", directory.display())]
+    /// A file or a directory of a log cannot be renamed or removed.
+    #[error("cannot rename or remove {}: {source}", directory.display())]
     SetAside {
         /// The directory.
         directory: PathBuf,
@@ -276,6 +253,19 @@ impl NodeError {
             _ => None,
         };
         matches!(store, Some(StoreError::Unsynced { .. }))
+    }
+
+    /// Whether a node that stops with this error has still made its whole log durable.
+    pub(crate) const fn is_orderly(&self) -> bool {
+        matches!(self, Self::Store(StoreError::JournalReplaced { .. }))
+    }
+
+    /// Adds the remedy of a lone node, which no other host repairs, to damage of its command log.
+    pub(crate) fn without_peers(self) -> Self {
+        match self {
+            Self::Store(damage @ StoreError::Damaged { .. }) => Self::OnlyCopyDamaged(damage),
+            error => error,
+        }
     }
 
     /// Wraps an error of the transport of order entry.

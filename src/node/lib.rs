@@ -63,10 +63,10 @@ use rialto_runtime::agent::StopFlag;
 pub use rialto_sequencer as sequencer;
 pub use rialto_sequencer::DurabilitySwitch;
 use services::{PreparedServices, Services};
-pub use startup::boot::has_begun;
-use startup::boot::{self, Booted};
-pub use startup::data_loss::CommandLogPast;
-pub use startup::journal::{JournalLoss, recover_journal};
+use startup::boot::boot;
+use startup::booted::Booted;
+pub use startup::command_log::{OnLoss, recover_log};
+pub use startup::first_commands::has_begun;
 pub use startup::progress::{Progress, per_second};
 pub use startup::restoring::{
     MARKET_HALTED, Restored, begin_generation, end_log_before, halted_symbols,
@@ -96,8 +96,7 @@ pub struct Start {
     pub market: Option<MakeMarket>,
     /// File for the order books when the node stops in order.
     pub books_out: Option<PathBuf>,
-    /// Start although the log or the control file is missing; each normally proves that the other
-    /// is complete.
+    /// Start although the files do not prove that the log has all confirmed commands.
     pub new_incarnation: bool,
     /// Starts the shadow engine, which takes snapshots; none if no snapshots are taken.
     pub shadow: Option<StartCompanion>,
@@ -303,10 +302,13 @@ impl Node {
                                 failed");
             }
         }
+        // Without its journal, only an orderly stop tells the next start that the log is whole.
+        if results.iter().all(|result| result.as_ref().err().is_none_or(NodeError::is_orderly)) {
+            self.periodic.record_orderly_stop()?;
+        }
         for result in results {
             result?;
         }
-        self.periodic.record_orderly_stop()?;
         info!("stopped in order");
         Ok(())
     }
@@ -333,10 +335,7 @@ impl Node {
 /// Recovers both logs and the engine, alone or as a member of a cluster.
 fn recover(config: &Config, mut start: Start, now: Nanos) -> Result<Booted, NodeError> {
     let host_checks = start.host.take();
-    let mut booted = match config.cluster() {
-        None => boot::boot(config, start, now)?,
-        Some(cluster) => cluster::boot(config, cluster, start, now)?,
-    };
+    let mut booted = boot(config, start, now)?;
     if let Some(checks) = host_checks {
         checks.publish(&mut booted.counters);
     }

@@ -27,7 +27,7 @@ use crate::monitoring::observing::Observing;
 use crate::monitoring::pins::PinWatch;
 use crate::network::access::{AccessCounters, AccessFile};
 use crate::network::devices::Devices;
-use crate::startup::boot::Booted;
+use crate::startup::booted::Booted;
 use crate::storage::disk::DiskGuard;
 use crate::storage::durable::SharedControl;
 use crate::wiring::threads::Pipeline;
@@ -126,7 +126,7 @@ impl PeriodicWork {
             exchange,
             key_ring,
             disk: DiskGuard::new(config.logs(), engine.refuses_orders()),
-            feed_decimals: crate::startup::boot::feed_decimals(config),
+            feed_decimals: crate::startup::first_commands::feed_decimals(config),
             observing: config.service().is_none().then(|| Observing::new(directory.clone())),
             health,
             journal,

@@ -17,7 +17,7 @@ use crate::monitoring::{connections, graces};
 use crate::network::recovery::{FeedRecovery, FeedRecoveryCounters};
 use crate::network::service_address::Addresses;
 use crate::periodic::PeriodicWork;
-use crate::startup::boot::Booted;
+use crate::startup::booted::Booted;
 use crate::storage::durable::{Background, BackgroundParts, DurableCounters};
 use crate::storage::retention::{Retention, RetentionParts};
 use crate::storage::scrub::{Scrub, ScrubThread};
@@ -200,7 +200,7 @@ impl Services {
         self.address_lease = None;
     }
 
-    /// Whether a sync of the command log has failed. The other services never stop the node.
+    /// Whether the command log can no longer be made durable. The other services never stop the node.
     pub(crate) fn has_failed(&self) -> bool {
         self.background.as_ref().is_some_and(Background::has_failed)
     }

@@ -107,7 +107,8 @@ fn a_lost_end_is_detected_only_with_the_durable_position() {
     fs::write(scratch.segment(0), &bytes).unwrap();
     let knowing = |durable, unsynced| {
         let found =
-            survey_knowing(&scratch.0, Known { durable, unsynced, journal: None }, |_| ()).unwrap();
+            survey_knowing(&scratch.0, Known { durable, unsynced, journaled: None }, |_| ())
+                .unwrap();
         (found.end(), found.torn.map(|torn| torn.frames), found.damage.map(|e| e.to_string()))
     };
     let (_, _, damage) = knowing(Position::FIRST, 0);

@@ -31,7 +31,6 @@ pub(crate) fn target(changes: &[u8]) {
         log.seal(FrameKind::Normal, cause, count, &vec![Line([1; 64]); count.into()]).unwrap();
         journal.drain().unwrap();
     }
-    let id = journal.id();
     let confirmed = log.chain().end;
     drop((journal, log));
     fs::write(&segment, blank).unwrap();
@@ -51,7 +50,7 @@ pub(crate) fn target(changes: &[u8]) {
     }
     fs::write(directory.join(JOURNAL_FILE), file).unwrap();
 
-    let Ok(journaled) = JournaledEnd::read(directory, id, durable) else { return };
+    let Ok(journaled) = JournaledEnd::read(directory, durable) else { return };
     if journaled.fault().is_some() {
         return;
     }

@@ -53,7 +53,10 @@ fn a_node_misses_its_durable_log_and_a_new_incarnation_starts_a_new_session() {
         &said,
         &[&node.site.logs.display().to_string(), "durable up to position", "--new-incarnation"],
     );
-    must_say(&said, &["if other hosts have the log", "restore it from a copy"]);
+    must_say(
+        &said,
+        &["if other hosts have the log", "Bring the directory back", "undoes all later"],
+    );
     assert!(said.contains(&before.durable.to_string()), "{said}");
     assert!(control_of(&node) == before, "a refused start changes nothing");
 

@@ -5,13 +5,15 @@ use std::fs;
 use std::path::PathBuf;
 
 use rialto::event_store::{Control, ControlFile, Durability};
+use rialto::types::FrameHeader;
 use rialto_site::{
     Broker, Logs, Node, Outcome as _, Setup, eventually, must_say, rialto, run, succeeds,
 };
 
 use crate::cluster::Cluster;
+use crate::one_bad_file::await_checkpoint;
 use crate::recovery::{control_of, holds_order, lose_from, lose_power};
-use crate::replay::{Replay, read_log};
+use crate::replay::{Replay, damage_at, read_log};
 
 /// The price of the last order, as the log has it.
 const LAST_PRICE: [u8; 8] = 231_100_u64.to_le_bytes();
@@ -24,16 +26,25 @@ fn journal_of(node: &Node) -> PathBuf {
 /// disk has nothing of the segments after that, and no events.
 fn lose_unsynced_pages(node: &Node) {
     let commands = read_log(&node.site.commands()).0;
-    let (first_order, _) = commands.iter().find(|frame| holds_order(frame)).unwrap();
-    lose_from(first_order.start, &node.site.commands());
+    lose_pages_from(node, &commands.iter().find(|frame| holds_order(frame)).unwrap().0);
+}
+
+/// As [`lose_unsynced_pages`], with the checkpoint just before the last order.
+pub(crate) fn lose_pages_from_the_last_order(node: &Node) {
+    let commands = read_log(&node.site.commands()).0;
+    lose_pages_from(node, &commands.iter().rfind(|frame| holds_order(frame)).unwrap().0);
+}
+
+fn lose_pages_from(node: &Node, order: &FrameHeader) {
+    lose_from(order.start, &node.site.commands());
     fs::write(node.site.commands().join("positions"), b"").unwrap();
     lose_power(node);
     fs::remove_dir_all(node.site.events()).unwrap();
     let mut control = ControlFile::open(&node.site.disk.join("control/control")).unwrap();
     let mut state = *control.state().unwrap();
-    if state.durable > first_order.start {
-        state.durable = first_order.start;
-        state.durable_sequence = first_order.first_sequence;
+    if state.durable > order.start {
+        state.durable = order.start;
+        state.durable_sequence = order.first_sequence;
     }
     control.store(state).unwrap();
 }
@@ -55,7 +66,7 @@ fn flip_a_bit_of_the_last_order(node: &Node) {
     fs::write(journal_of(node), journal).unwrap();
 }
 
-fn must_hear_both_orders(alfa: &mut Broker) {
+pub(crate) fn must_hear_both_orders(alfa: &mut Broker) {
     alfa.must_hear(&["system S", "accepted #1 B 100 ACME 24.00", "accepted #2 B 100 ACME 23.11"]);
 }
 
@@ -107,7 +118,7 @@ fn a_lone_node_names_a_bad_journal_changes_nothing_and_starts_once_the_file_is_b
     must_refuse("is cut short");
     let other = after_a_power_cut();
     fs::copy(journal_of(&other), journal_of(&node)).unwrap();
-    must_refuse("belongs to another node");
+    must_refuse("an earlier copy, or of another node");
     fs::remove_file(journal_of(&node)).unwrap();
     must_refuse("is missing");
 
@@ -147,7 +158,7 @@ fn a_journal_is_not_needed_after_a_kill_or_an_orderly_stop() {
 }
 
 #[test]
-fn a_journal_that_the_control_file_does_not_count_is_void() {
+fn a_journal_that_the_control_file_does_not_count_saves_orders_but_not_the_session() {
     let mut node = after_a_power_cut();
     let before = control_of(&node);
     // A release without journals has stored the state, and so has taken the power cut for a loss.
@@ -157,7 +168,90 @@ fn a_journal_that_the_control_file_does_not_count_is_void() {
     node.start_again();
     assert!(Broker::greeted(&node, "ALFA01").client.session() > before.session);
     node.stop_in_order();
-    assert!(!read_log(&node.site.commands()).0.iter().any(holds_order));
+    let frames = read_log(&node.site.commands()).0;
+    assert_eq!(frames.iter().filter(|frame| holds_order(frame)).count(), 2);
+}
+
+#[test]
+fn a_plain_power_cut_logs_no_error_and_leaves_no_file() {
+    let mut node = Node::start_with(&Setup { logs: Logs::OnDisk, ..Setup::default() });
+    let mut alfa = Broker::with_a_bid(&node);
+    alfa.bids(100, "ACME", "23.11");
+    node.suspend();
+    let [journal, control] = [journal_of(&node), node.site.disk.join("control/control")]
+        .map(|path| (fs::read(&path).unwrap(), path));
+    let [commands, events] = [node.site.commands(), node.site.events()];
+    let confirmed = read_log(&commands).0.len();
+    node.signal("CONT");
+    for _ in 0..5 {
+        alfa.bids(100, "ACME", "23.00");
+    }
+    node.kill9();
+    // The later frames were only appended, and writeback has left holes in both logs.
+    let hole = read_log(&commands).0[confirmed + 2].0;
+    let event_frames = read_log(&events).0;
+    let applied = event_frames.partition_point(|frame| frame.0.index <= confirmed as u64);
+    lose_from(event_frames[applied].0.start, &events);
+    fs::write(events.join("positions"), b"").unwrap();
+    damage_at(&events, event_frames[applied - 2].0.start, |bytes| bytes[..64].fill(0));
+    damage_at(&commands, hole.start, |bytes| bytes[..64].fill(0));
+    for (bytes, path) in [journal, control] {
+        fs::write(path, bytes).unwrap();
+    }
+    lose_power(&node);
+
+    node.start_again();
+    must_hear_both_orders(&mut Broker::login(&node, "ALFA01"));
+    node.stop_in_order();
+    let said = node.site.log_text();
+    assert!(said.contains("removed the last events") && !said.contains("ERROR"), "{said}");
+    for entry in [commands, events].iter().flat_map(|log| fs::read_dir(log).unwrap()) {
+        let name = entry.unwrap().file_name().into_string().unwrap();
+        assert!(!name.contains("cut-at") && !name.contains("aside"), "{name}");
+    }
+}
+
+#[test]
+fn the_journal_repairs_segments_also_before_the_checkpoint() {
+    let flip_a_bit = |node: &Node| {
+        let frames = read_log(&node.site.commands()).0;
+        let (first_order, _) = frames.iter().find(|frame| holds_order(frame)).unwrap();
+        damage_at(&node.site.commands(), first_order.start, |bytes| bytes[70] ^= 4);
+    };
+    let remove = |node: &Node| fs::remove_file(node.site.commands().join("00000000.seg")).unwrap();
+    let cases: [(&dyn Fn(&Node), bool); 3] =
+        [(&flip_a_bit, true), (&flip_a_bit, false), (&remove, true)];
+    for (harm, is_power_cut) in cases {
+        let mut node = Node::start_with(&Setup { logs: Logs::OnDisk, ..Setup::default() });
+        node.site.founds = false;
+        let mut alfa = Broker::with_a_bid(&node);
+        alfa.bids(100, "ACME", "23.11");
+        await_checkpoint(&node);
+        node.kill9();
+        harm(&node);
+        if is_power_cut {
+            lose_power(&node);
+        }
+        node.start_again();
+        let mut again = Broker::login(&node, "ALFA01");
+        assert_eq!(again.client.session(), alfa.client.session());
+        must_hear_both_orders(&mut again);
+    }
+}
+
+#[test]
+fn a_node_whose_journal_is_removed_stops_and_loses_nothing_at_a_power_cut() {
+    let mut node = Node::start_with(&Setup { logs: Logs::OnDisk, ..Setup::default() });
+    let mut alfa = Broker::with_a_bid(&node);
+    alfa.bids(100, "ACME", "23.11");
+    fs::remove_file(journal_of(&node)).unwrap();
+    node.must_fail();
+    must_say(&node.site.log_text(), &["the journal was removed or replaced", "start it again"]);
+    lose_power(&node);
+    node.start_again();
+    let mut again = Broker::login(&node, "ALFA01");
+    assert_eq!(again.client.session(), alfa.client.session());
+    must_hear_both_orders(&mut again);
 }
 
 #[test]

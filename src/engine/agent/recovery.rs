@@ -56,7 +56,8 @@ pub enum RecoveryError {
     /// The event log holds events of commands that are missing from the command log.
     #[error(
         "the event log continues at position {0}, after the events of the last command: commands \
-         were lost"
+         were lost. Put back the command log as the node has last written it. Otherwise start once \
+         with --new-incarnation: a lone node then loses their orders, and begins a new session"
     )]
     CommandsLost(Position),
     /// This version cannot apply a command of the log.

@@ -87,14 +87,27 @@ impl BackgroundSync {
     /// # Errors
     /// As [`BackgroundSync::sync`].
     pub fn sync_all(&mut self) -> Result<Watermark, StoreError> {
-        let committed = self.reader.committed();
-        if committed <= self.durable.position {
+        self.sync_to(self.committed())
+    }
+
+    /// The commit position of the log.
+    #[must_use]
+    pub fn committed(&self) -> Position {
+        self.reader.committed()
+    }
+
+    /// Makes the frames up to `end` durable, which is the end of a committed frame.
+    ///
+    /// # Errors
+    /// As [`BackgroundSync::sync`].
+    pub fn sync_to(&mut self, end: Position) -> Result<Watermark, StoreError> {
+        if end <= self.durable.position {
             return Ok(self.durable);
         }
         // Only the last frame is read. The writer's index finds it without the frames before it.
         let reader = self.written.as_mut().unwrap_or(&mut self.reader);
         reader.assume_recent_from(self.durable.position);
-        let last = reader.frame_containing(Position(committed.0 - 1))?;
+        let last = reader.frame_containing(Position(end.0 - 1))?;
         let reached = Watermark::after(&last);
         self.sync_range(self.durable.position, reached.position)?;
         self.durable = reached;

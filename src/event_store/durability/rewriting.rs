@@ -17,12 +17,17 @@ use crate::{Reader, StoreError};
 
 /// Writes the log in `directory` from position `from` on to the disk again and makes it durable,
 /// whatever earlier syncs reported. Below `from` the log must be durable. No process may have the
-/// log open.
+/// log open. After a failed sync, `doubts_metadata` also covers the segments below `from`, with
+/// flushes for each.
 ///
 /// # Errors
 /// [`StoreError::Unsynced`] if the disk refuses, [`StoreError::Locked`], or an error of the system.
 #[doc(hidden)]
-pub fn write_again(directory: &Path, from: Position) -> Result<(), StoreError> {
+pub fn write_again(
+    directory: &Path,
+    from: Position,
+    doubts_metadata: bool,
+) -> Result<(), StoreError> {
     let segment_bytes = match format_of(directory) {
         Ok((segment_bytes, _)) => segment_bytes,
         // An empty log needs nothing, and opening a damaged one gives a better error.
@@ -33,10 +38,12 @@ pub fn write_again(directory: &Path, from: Position) -> Result<(), StoreError> {
         .map_err(StoreError::io("lock", directory))?
         .ok_or_else(|| StoreError::Locked { path: directory.to_owned() })?;
     for number in segment_numbers(directory)? {
-        let start = number.saturating_mul(segment_bytes);
+        let start = number * segment_bytes;
         let path = segment_path(directory, number);
-        let written = if start.saturating_add(segment_bytes) > from.0 {
+        let written = if start + segment_bytes > from.0 {
             log_sync::write_rest_again(&path, from.0.saturating_sub(start))
+        } else if !doubts_metadata {
+            continue;
         } else {
             // The bytes are durable, but the file system's record of their place may not be.
             File::options()
@@ -157,11 +164,14 @@ mod tests {
             let (reader, end) = (writer.reader(), writer.chain().end);
             reader.write_segments_again(Position(end.0 - 100_000.min(end.0)), end).unwrap();
         }
-        assert!(matches!(write_again(directory, Position::FIRST), Err(StoreError::Locked { .. })));
+        assert!(matches!(
+            write_again(directory, Position::FIRST, true),
+            Err(StoreError::Locked { .. })
+        ));
         let chain = *writer.chain();
         drop(writer);
         for from in [Position::FIRST, Position(SEGMENT + 5_000), chain.end] {
-            write_again(directory, from).unwrap();
+            write_again(directory, from, true).unwrap();
         }
         let (writer, recovered) = Writer::open(directory, options).unwrap();
         assert_eq!((*writer.chain(), recovered.torn), (chain, None));

@@ -22,8 +22,17 @@ impl FrameCheck {
     /// Begins at the first byte of a segment, or at the end of a frame.
     #[must_use]
     pub const fn at(kind: LogKind, segment_bytes: u64, end: Position) -> Self {
-        let chain = FrameChain { end, ..FrameChain::empty(segment_bytes) };
+        Self::after(kind, FrameChain { end, ..FrameChain::empty(segment_bytes) })
+    }
+
+    /// Begins with the frame that must follow `chain`.
+    pub(crate) const fn after(kind: LogKind, chain: FrameChain) -> Self {
         Self { kind, chain, lines: Vec::new() }
+    }
+
+    /// The chain after the last sound frame.
+    pub(crate) const fn chain(&self) -> FrameChain {
+        self.chain
     }
 
     /// The position of the next byte to read.

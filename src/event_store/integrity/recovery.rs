@@ -52,7 +52,8 @@ pub struct Torn {
     /// Number of complete frames among them. A power loss can leave such frames, because pages
     /// reach the disk in any order.
     pub frames: u64,
-    /// The file to which it was copied before it was removed; `None` if it had no complete frame.
+    /// The file to which it was copied before it was removed; `None` if it had no complete frame,
+    /// or was not [to be kept](crate::Options::keeps_torn).
     pub kept: Option<PathBuf>,
     /// The damage of its first frame.
     pub damage: Damage,
@@ -294,6 +295,29 @@ impl<'a> Walk<'a> {
         Self { log, segment: None, last_index: u64::MAX, chain, frames: 0 }
     }
 
+    /// Starts with the segment of `position` if the segments up to it begin correctly, and
+    /// otherwise at the beginning of the log.
+    pub(crate) fn from_segment_of(log: &'a Log, position: Position) -> Self {
+        let chain = before_segment(log, log.segment_number(position));
+        Self::after(log, chain.unwrap_or_else(|| log.beginning()))
+    }
+
+    /// Continues up to `end`, or returns the damage before it. `see` gets each frame's position.
+    pub(crate) fn walk_to(
+        &mut self,
+        end: Position,
+        see: &mut dyn FnMut(Position),
+    ) -> Result<Option<Damage>, StoreError> {
+        while self.chain.end < end {
+            match self.step() {
+                Ok(header) => see(header.start),
+                Err(SegmentError::Damage(damage)) => return Ok(Some(damage)),
+                Err(error) => return Err(self.error(error)),
+            }
+        }
+        Ok(None)
+    }
+
     /// Continues until a frame is damaged or missing, and returns that damage. `see` gets each
     /// frame's header.
     fn walk_on(&mut self, see: &mut dyn FnMut(&FrameHeader)) -> Result<Damage, StoreError> {
@@ -383,17 +407,26 @@ struct Remains {
 /// because segments are prepared ahead of time.
 fn scan_after(log: &Log, chain: &FrameChain) -> Result<Remains, StoreError> {
     let mut after = Remains::default();
+    // A file with a higher number than this does not adjoin the log.
+    let mut expected = log.segment_number(chain.next_start()) + 1;
     for number in segments_after(log, chain.end)? {
         let path = log.segment_path(number);
         let memory = log.memory.segment(number).map_err(StoreError::io("map", &path))?;
-        let segment_start = Position(number.saturating_mul(log.memory.segment_bytes()));
+        let segment_start = Position(number * log.memory.segment_bytes());
         if memory.first_unreadable(segment_start..segment_start.plus(1)).is_none()
             && let Some([line]) = memory.lines(segment_start, 1)
-            && SegmentHeader::parse(line).is_some_and(|(header, _)| header.number != number)
+            && *line != Line::ZERO
         {
-            // The file belongs to another segment, which an unfinished write cannot cause.
-            after.farthest = Some(Position(u64::MAX));
+            let named = SegmentHeader::parse(line).map(|(header, _)| header.number);
+            if number > expected && named != Some(number) {
+                return Err(StoreError::Stray { path });
+            }
+            if named.is_some_and(|named| named != number) {
+                // The file belongs to another segment, which an unfinished write cannot cause.
+                after.farthest = Some(Position(u64::MAX));
+            }
         }
+        expected = expected.max(number + 1);
         let first = chain.end.max(segment_start.plus(SEGMENT_HEADER_BYTES));
         let unreadable = unreadable_blocks(&memory, first);
         for (at, lines) in readable_runs(&memory, first, &unreadable) {
@@ -429,7 +462,7 @@ impl Remains {
 fn segments_after(log: &Log, end: Position) -> Result<Vec<u64>, StoreError> {
     let segment_bytes = log.memory.segment_bytes();
     let mut numbers = segment_numbers(log.memory.directory())?;
-    numbers.retain(|number| number.saturating_add(1).saturating_mul(segment_bytes) > end.0);
+    numbers.retain(|number| (number + 1) * segment_bytes > end.0);
     Ok(numbers)
 }
 
@@ -462,7 +495,7 @@ pub(crate) fn keep_after(log: &Log, end: Position) -> Result<PathBuf, StoreError
     let numbers = segments_after(log, end)?;
     let copied = File::create_new(&kept).and_then(|file| {
         for &number in &numbers {
-            let first = number.saturating_mul(log.memory.segment_bytes()) + SEGMENT_HEADER_BYTES;
+            let first = number * log.memory.segment_bytes() + SEGMENT_HEADER_BYTES;
             let from = end.max(Position(first));
             let memory = log.memory.segment(number)?;
             for (mut at, lines) in readable_runs(&memory, from, &unreadable_blocks(&memory, from)) {

@@ -19,7 +19,7 @@ use rialto_runtime::sys::{file, sectors};
 use crate::integrity::recovery::{Expectation, Walk, begins_with_frame, judge_end, recover};
 use crate::log::loading::{Pages, readable_runs};
 use crate::log::{Log, LogSegment, SegmentError, extent, format_of};
-use crate::{Damage, LogKind, StoreError};
+use crate::{Damage, JournaledEnd, LogKind, StoreError, has_kept_memory};
 
 /// The changes that a repair made, or would make.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -110,11 +110,14 @@ pub fn repair(
     check_same_format(directory, kind, segment_bytes)?;
     let copy = Log::frozen(locked(from, DirectoryLock::shared)?, segment_bytes, kind)?;
     file::create_directory(directory).map_err(StoreError::io("create", directory))?;
+    // After a power cut the end of the segments has holes, which the next start fills.
+    let has_holes = !has_kept_memory(directory, None)? && JournaledEnd::is_left_open(directory);
+    let unsynced = if has_holes { u64::MAX } else { 0 };
     let lock = locked(directory, DirectoryLock::exclusive)?;
     let own = Log::frozen(lock, segment_bytes, kind)?;
 
     let extent = extent(&copy)?;
-    let plan = Plan::make(&own, &copy, &mut |done| progress(done, extent))?;
+    let plan = Plan::make(&own, &copy, unsynced, &mut |done| progress(done, extent))?;
     let Plan { repaired, frames, end } = plan;
     if !dry_run && !repaired.is_empty() {
         // The log is no longer mapped, so its bytes may change.
@@ -130,7 +133,7 @@ pub fn repair(
             }
         }
         let own = Log::frozen(lock, segment_bytes, kind)?;
-        let expectation = Expectation { acknowledged: end, ..Expectation::NONE };
+        let expectation = Expectation { acknowledged: end, unsynced, ..Expectation::NONE };
         let repaired = recover(&own, expectation, &mut |_| ())?;
         assert_eq!(repaired.chain.end, end, "the repaired log differs from the plan");
     }
@@ -149,9 +152,11 @@ struct Plan {
 }
 
 impl Plan {
+    /// `unsynced` is that of the log's [`Expectation`].
     fn make(
         own: &Log,
         copy: &Log,
+        unsynced: u64,
         progress: &mut dyn FnMut(Position),
     ) -> Result<Self, RepairError> {
         let mut plan = Self { repaired: Vec::new(), frames: 0, end: Position::FIRST };
@@ -206,7 +211,8 @@ impl Plan {
         let is_blanked = stopped == Damage::Short
             && plan.repaired.last().is_some_and(|run| run.to == rest.chain.end)
             && !rest.chain.end.0.is_multiple_of(sectors::BLOCK_BYTES);
-        judge_end(&rest, if is_blanked { Damage::Blank } else { stopped }, Expectation::NONE)
+        let stopped = if is_blanked { Damage::Blank } else { stopped };
+        judge_end(&rest, stopped, Expectation { unsynced, ..Expectation::NONE })
             .map_err(|damage| RepairError::CopyEnds { end: copied.end, damage })?;
         plan.end = rest.chain.end;
         Ok(plan)

@@ -14,7 +14,7 @@ use rialto_runtime::sys::log_positions::committed_in_this_boot;
 
 use crate::integrity::recovery::{Expectation, check_committed, recover};
 use crate::log::{Log, format_of, segment_numbers};
-use crate::{JournalId, JournaledEnd, LogKind, StoreError, Torn};
+use crate::{JournaledEnd, LogKind, StoreError, Torn, has_kept_memory};
 
 /// The contents of a log.
 #[derive(Debug)]
@@ -73,13 +73,20 @@ pub struct Known {
     /// Sound frames less than this many bytes after a damage do not prove that the log was
     /// complete.
     pub unsynced: u64,
-    /// The journal that has the commits after `durable`, if the page cache was lost.
-    pub journal: Option<JournalId>,
+    /// The end of the confirmed frames by the journal, if the page cache was lost. The next start
+    /// copies those after `durable` into the segments.
+    pub journaled: Option<Position>,
 }
 
 impl Known {
     /// Nothing is known beyond the log's contents.
-    pub const NOTHING: Self = Self { durable: Position::FIRST, unsynced: 0, journal: None };
+    pub const NOTHING: Self = Self { durable: Position::FIRST, unsynced: 0, journaled: None };
+
+    /// What a journal says about its segments. Writeback leaves holes anywhere in them.
+    pub(crate) const fn by_journal(journaled: &JournaledEnd) -> Self {
+        let durable = journaled.end_in_segments();
+        Self { durable, unsynced: u64::MAX, journaled: Some(journaled.end()) }
+    }
 }
 
 /// Surveys the whole log in `directory`. `progress` is called after each frame.
@@ -91,7 +98,21 @@ impl Known {
 /// [`StoreError`] if there is no such log, or if it cannot be read. Damage is not an error here:
 /// see [`Survey::damage`].
 pub fn survey(directory: &Path, progress: impl FnMut(&Survey)) -> Result<Survey, StoreError> {
-    survey_knowing(directory, Known::NOTHING, progress)
+    let mut known = Known::NOTHING;
+    let mut fault = None;
+    if !has_kept_memory(directory, None)? {
+        match JournaledEnd::read_if_open(directory) {
+            Ok(Some(journaled)) => {
+                known = Known::by_journal(&journaled);
+                fault = journaled.fault();
+            }
+            Ok(None) => {}
+            Err(unusable @ StoreError::Journal { .. }) => fault = Some(unusable),
+            Err(error) => return Err(error),
+        }
+    }
+    let survey = survey_knowing(directory, known, progress)?;
+    Ok(Survey { damage: survey.damage.or(fault), ..survey })
 }
 
 /// Surveys the whole log in `directory` in the same way as its next writer will check it, given
@@ -121,29 +142,12 @@ pub fn survey_knowing(
     let in_use = memory.committed().is_some();
     let log = Log::new(memory, kind)?;
     let mut survey = Survey::new(&log, in_use, committed)?;
-    let mut expectation = Expectation {
+    let expectation = Expectation {
         acknowledged: known.durable.max(committed.unwrap_or(Position::FIRST)),
         unsynced: known.unsynced,
         ..Expectation::NONE
     };
-    // Without a commit position the page cache was lost, and the log may continue in its journal.
-    if committed.is_none() {
-        let journaled = match known.journal {
-            Some(id) => JournaledEnd::read(directory, id, known.durable).map(Some),
-            None => JournaledEnd::read_if_open(directory),
-        };
-        match journaled {
-            Ok(Some(journaled)) => {
-                expectation.acknowledged = known.durable.max(journaled.end_in_segments());
-                expectation.unsynced = u64::MAX;
-                survey.journaled = Some(journaled.end());
-                survey.damage = journaled.fault();
-            }
-            Ok(None) => {}
-            Err(fault @ StoreError::Journal { .. }) => survey.damage = Some(fault),
-            Err(error) => return Err(error),
-        }
-    }
+    survey.journaled = known.journaled;
     let mut see = |header: &FrameHeader| {
         survey.add(header);
         progress(&survey);

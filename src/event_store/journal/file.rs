@@ -4,9 +4,9 @@
 //! bytes that are written through a mapping.
 
 use std::collections::VecDeque;
-use std::fs::File;
+use std::fs::{File, Metadata};
 use std::io::{self, BufWriter, Write as _};
-use std::os::unix::fs::FileExt as _;
+use std::os::unix::fs::{FileExt as _, MetadataExt as _};
 use std::path::{Path, PathBuf};
 
 use rialto_protocol::types::Position;
@@ -19,7 +19,7 @@ use super::format::{
     BLOCK_BYTES, BLOCK_SECTORS, Block, Extent, HEADER_BLOCKS, Header, JOURNAL_FILE,
     SECTOR_DATA_BYTES,
 };
-use super::recovery::read_blocks;
+use super::ring::read_blocks;
 use crate::StoreError;
 
 /// Blocks in the longest write. If a write takes 2 ms, this allows ten times the peak rate.
@@ -39,6 +39,19 @@ pub(super) struct JournalFile {
     needed_blocks: usize,
     /// Aligned buffer with room for the longest write.
     buffer: Vec<Block>,
+}
+
+/// Identifies a file, whatever its name is.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(super) struct Inode {
+    device: u64,
+    number: u64,
+}
+
+impl Inode {
+    pub(super) fn of(file: &Metadata) -> Self {
+        Self { device: file.dev(), number: file.ino() }
+    }
 }
 
 impl JournalFile {
@@ -82,6 +95,18 @@ impl JournalFile {
     /// Ends the run. The segments must be durable up to `base`.
     pub(super) fn close(&mut self, base: Position) -> Result<(), StoreError> {
         self.store_header(self.header.closed(base))
+    }
+
+    /// Removes the control file's earlier id from the header. The run must have no write yet.
+    pub(super) fn forget_previous_id(&mut self) -> Result<(), StoreError> {
+        assert!(self.needed.is_empty(), "a new header restarts the ring");
+        self.store_header(self.header.recorded())
+    }
+
+    /// The device and the inode of the open file.
+    pub(super) fn inode(&self) -> Result<Inode, StoreError> {
+        let found = self.file.metadata().map_err(StoreError::io("examine", &self.path))?;
+        Ok(Inode::of(&found))
     }
 
     fn store_header(&mut self, header: Header) -> Result<(), StoreError> {

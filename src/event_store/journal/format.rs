@@ -21,8 +21,6 @@ pub(super) const HEADER_BLOCKS: usize = 2;
 /// Limits of the size of the file. A quarter of the smaller one holds many of the longest frames.
 const FILE_BYTES_MIN: u64 = 4 << 20;
 const FILE_BYTES_MAX: u64 = 64 << 20;
-/// No log reaches this position, and arithmetic on a lower one does not overflow.
-pub(super) const POSITION_MAX: Position = Position(1 << 63);
 
 /// The size of the journal of a log with segments of this size.
 #[must_use]
@@ -120,17 +118,17 @@ impl Block {
 /// Describes the current run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, FromBytes, IntoBytes, KnownLayout, Immutable)]
 #[repr(C)]
-pub(super) struct Header {
+pub(crate) struct Header {
     magic: [u8; 8],
     pub(super) file_bytes: u64,
     /// The id of the run. A recovery ignores the sectors of other runs.
     pub(super) run: u64,
     /// The segments were synced up to here before the run began.
-    pub(super) base: Position,
-    pub(super) id: u32,
-    /// The id that the control file had when this one was chosen; 0 for none. The header is written
-    /// first, so a power cut can leave the control file with that id.
-    pub(super) previous_id: u32,
+    pub(crate) base: Position,
+    id: u32,
+    /// The id of the control file until it has `id`; otherwise 0. The header is written first, so a
+    /// power cut can leave the control file with that id.
+    previous_id: u32,
     /// 0 if the journal is closed: the segments have the whole log, and no write follows.
     is_open: u64,
 }
@@ -161,8 +159,18 @@ impl Header {
         Self { run: 0, base, is_open: 0, ..self }
     }
 
-    pub(super) const fn is_open(&self) -> bool {
+    /// The header once the control file has its id.
+    pub(super) const fn recorded(self) -> Self {
+        Self { previous_id: 0, ..self }
+    }
+
+    pub(crate) const fn is_open(&self) -> bool {
         self.is_open != 0
+    }
+
+    /// Whether a control file with this id was written in the same start as this header.
+    pub(crate) fn belongs_to(&self, id: JournalId) -> bool {
+        [self.id, self.previous_id].contains(&id.0.get())
     }
 
     /// The copy of the header for the block with this number.
@@ -183,7 +191,7 @@ impl Header {
             let is_sound = sector.is_sound(number * BLOCK_SECTORS)
                 && header.magic == MAGIC
                 && sizes.contains(&header.file_bytes)
-                && header.base < POSITION_MAX;
+                && header.base.is_possible();
             is_sound.then_some(header)
         })
     }

@@ -16,7 +16,9 @@
 
 mod file;
 mod format;
+mod patch;
 mod recovery;
+mod ring;
 #[cfg(test)]
 mod tests;
 mod worker;
@@ -32,10 +34,11 @@ use rialto_protocol::types::{Nanos, Position};
 use rialto_runtime::agent::{WatchedPin, wake};
 use rialto_runtime::sys::scheduling::prefer_short_slices;
 
-use self::file::JournalFile;
+use self::file::{Inode, JournalFile};
 use self::format::Header;
 pub use self::format::{JOURNAL_FILE, JournalId, journal_bytes};
 pub use self::recovery::{JournalFault, JournaledEnd};
+pub(crate) use self::ring::read_header;
 use self::worker::Worker;
 use crate::{Durability, StoreError, Watermark, Writer};
 
@@ -49,7 +52,7 @@ pub struct JournalOptions {
     pub durability: Durability,
     /// The segments are known to be durable up to here.
     pub durable: Position,
-    /// The id that the control file has now, if the last run depended on its journal.
+    /// The id that the control file has now.
     pub previous_id: Option<JournalId>,
     /// The core on which the journal's thread polls; `None` = it sleeps until there are frames.
     pub core: Option<usize>,
@@ -72,6 +75,8 @@ pub struct Journal {
 #[derive(Debug, Default)]
 struct Shared {
     path: PathBuf,
+    /// The open file, to which `path` must lead.
+    inode: Inode,
     is_on: AtomicBool,
     is_stopped: AtomicBool,
     /// The end of the last journaled frame.
@@ -122,21 +127,22 @@ impl Journal {
         let mut journaled = Position::FIRST;
         // A power cut may come before the control file has the new id. Recovery then accepts this
         // header by `previous_id`, and trusts the segments up to its base, so they are synced.
-        if is_on || previous_id.is_some() {
+        if is_on {
             log.sync()?;
-            header = if is_on { header.opened(end) } else { header.closed(end) };
+            header = header.opened(end);
             journaled = end;
         }
 
         let directory = log.log.memory.directory();
+        let file = JournalFile::open(directory, header)?;
         let shared = Arc::new(Shared {
             path: directory.join(JOURNAL_FILE),
+            inode: file.inode()?,
             is_on: is_on.into(),
             journaled: journaled.0.into(),
             checkpoint: durable.min(log.committed()).0.into(),
             ..Shared::default()
         });
-        let file = JournalFile::open(directory, header)?;
         let worker = Worker::new(Arc::clone(&shared), file, log.appended_lines(), log.reader());
         let worker = Arc::new(Mutex::new(worker));
         Ok(Self { shared, worker, thread: None, id, durability, announced: end })
@@ -146,6 +152,15 @@ impl Journal {
     #[must_use]
     pub const fn id(&self) -> JournalId {
         self.id
+    }
+
+    /// Notes in the journal that the control file has its id. From then on, a start recognises an
+    /// earlier copy of the control file. Call it before the first append.
+    ///
+    /// # Errors
+    /// As [`Journal::journaled`].
+    pub fn note_id_is_recorded(&self) -> Result<(), StoreError> {
+        self.with_worker(|worker| worker.file.forget_previous_id())
     }
 
     /// A handle for the threads that make checkpoints and publish counters.
@@ -249,6 +264,8 @@ impl Journal {
     /// # Errors
     /// As [`Journal::journaled`].
     pub fn close(&mut self) -> Result<(), StoreError> {
+        // While the journal is off, a checkpoint may pass its end. So it gets the last frames first.
+        self.drain()?;
         self.set_durability(Durability::Memory);
         self.drain()
     }
@@ -367,6 +384,33 @@ impl JournalMonitor {
     #[must_use]
     pub fn wants_checkpoint(&self) -> bool {
         self.0.wants_checkpoint.load(Relaxed)
+    }
+
+    /// How far a checkpoint may go in a log whose commit position was just read as `committed`.
+    ///
+    /// A leader commits frames that only other disks have yet. Its checkpoint still stays within
+    /// its own journal, so that a journal which ends before the checkpoint is an earlier copy.
+    #[must_use]
+    pub fn checkpoint_limit(&self, committed: Position) -> Position {
+        if !self.is_on() {
+            return committed;
+        }
+        committed.min(Position(self.0.journaled.load(Acquire)))
+    }
+
+    /// Fails if the journal was removed, renamed or replaced, so that no start would find it.
+    ///
+    /// # Errors
+    /// [`StoreError::JournalReplaced`], or an error of the operating system.
+    pub fn check_name(&self) -> Result<(), StoreError> {
+        let Shared { path, inode, .. } = &*self.0;
+        match path.metadata() {
+            Ok(found) if Inode::of(&found) == *inode => Ok(()),
+            Err(error) if error.kind() != io::ErrorKind::NotFound => {
+                Err(StoreError::io("examine", path)(error))
+            }
+            _ => Err(StoreError::JournalReplaced { path: path.clone() }),
+        }
     }
 
     /// Makes a checkpoint. `sync` makes committed frames durable in the segments, and says how far.

@@ -11,7 +11,7 @@ use tempfile::TempDir;
 
 use super::format::{BLOCK_BYTES, HEADER_BLOCKS};
 use super::*;
-use crate::{IndexedWriter, Known, LogKind, Options, Reader, survey_knowing};
+use crate::{IndexedWriter, LogKind, Options, Reader, survey};
 
 const SEGMENT_BYTES: u64 = 1 << 20;
 const SECTOR_BYTES: usize = 512;
@@ -135,7 +135,7 @@ impl Node {
     /// Recovers a disk of this node as a start does, and returns the log.
     fn recover(&self, disk: &Disk) -> Result<(Position, Disk), StoreError> {
         let mounted = disk.mount();
-        let journaled = JournaledEnd::read(mounted.path(), self.journal.id(), self.durable)?;
+        let journaled = JournaledEnd::read(mounted.path(), self.durable)?;
         if let Some(fault) = journaled.fault() {
             return Err(fault);
         }
@@ -325,14 +325,15 @@ fn a_journal_that_is_missing_foreign_or_cut_short_is_named() {
     let node = Node::with_orders(3);
     let whole = node.cut_power();
     let with = |journal: &[u8]| Disk { journal: journal.to_vec(), ..whole.clone() };
-    let foreign = Node::with_orders(3).cut_power().journal;
-    assert_eq!(node.fault_of(&with(&foreign)), Some(JournalFault::Foreign));
+    let foreign = Node::with_orders(3).cut_power().mount();
+    assert!(read_header(whole.mount().path()).unwrap().belongs_to(node.journal.id()));
+    assert!(!read_header(foreign.path()).unwrap().belongs_to(node.journal.id()));
     assert_eq!(node.fault_of(&with(&whole.journal[..20_000])), Some(JournalFault::CutShort));
     assert_eq!(node.fault_of(&with(&[])), Some(JournalFault::NoHeader));
 
     let mounted = whole.mount();
     fs::remove_file(mounted.path().join(JOURNAL_FILE)).unwrap();
-    let error = JournaledEnd::read(mounted.path(), node.journal.id(), node.durable).unwrap_err();
+    let error = JournaledEnd::read(mounted.path(), node.durable).unwrap_err();
     assert!(error.to_string().contains("journal: the journal is missing"), "{error}");
 }
 
@@ -342,10 +343,10 @@ fn readers_do_not_take_the_segments_for_the_whole_log() {
     let mounted = node.cut_power().mount();
     let refused = Reader::open(mounted.path()).unwrap_err();
     assert!(matches!(refused, StoreError::OnlyInJournal { end, .. } if end == node.journaled()));
-    let survey = survey_knowing(mounted.path(), Known::NOTHING, |_| ()).unwrap();
+    let survey = survey(mounted.path(), |_| ()).unwrap();
     assert_eq!((survey.frames, survey.journaled), (0, Some(node.journaled())));
 
-    let journaled = JournaledEnd::read(mounted.path(), node.journal.id(), node.durable).unwrap();
+    let journaled = JournaledEnd::read(mounted.path(), node.durable).unwrap();
     journaled.copy_to_segments().unwrap();
     assert_eq!(Reader::open(mounted.path()).unwrap().committed(), node.journaled());
 }

@@ -18,7 +18,7 @@ use crate::{Reader, StoreError};
 /// The journal file and its progress. Only the holder of its lock writes the file.
 pub(super) struct Worker {
     shared: Arc<Shared>,
-    file: JournalFile,
+    pub(super) file: JournalFile,
     lines: AppendedLines,
     /// Syncs the segments, and gives their paths and the start of each next frame.
     log: Reader,
@@ -94,16 +94,11 @@ impl Worker {
 
     /// Writes the frames that are not journaled yet, as far as they fit into one write.
     fn write_waiting(&mut self) -> Result<bool, StoreError> {
-        // A leader commits once a quorum of other disks has a frame, so a checkpoint can cover
-        // frames that are not in its journal yet. Those need no write.
-        let checkpoint = self.shared.checkpoint();
-        self.written = self.written.max(checkpoint);
-        // The published position is stale after such a checkpoint, and after the log's writer has
-        // reset it by turning the journal off and on.
+        // The log's writer resets the published position when it turns the journal off and on.
         if self.shared.journaled.load(Relaxed) != self.written.0 {
             self.publish_written();
         }
-        self.file.free_below(checkpoint);
+        self.file.free_below(self.shared.checkpoint());
         self.shared.wants_checkpoint.store(self.file.wants_checkpoint(), Relaxed);
         let end = self.lines.end();
         if end <= self.written {

@@ -20,7 +20,7 @@ use std::sync::{Arc, PoisonError, RwLock};
 
 use rialto_protocol::types::{
     FRAME_HEADER_BYTES, FrameChain, FrameError, FrameHeader, LINE_BYTES, Line, Position,
-    SEGMENT_HEADER_BYTES,
+    SEGMENT_HEADER_BYTES, STORED_NUMBER_LIMIT,
 };
 use rialto_runtime::sys::file::DirectoryLock;
 use rialto_runtime::sys::log_memory::{LogMemory, LogWriter, Segment, segment_path};
@@ -29,7 +29,7 @@ use zerocopy::FromBytes;
 
 use self::index::{FrameIndex, Hints};
 use self::loading::{Loaded, Pages};
-use self::segment::SegmentHeader;
+use self::segment::{SEGMENT_BYTES_MAX, SegmentHeader};
 use crate::integrity::damage::Report;
 use crate::{Damage, LogKind, StoreError};
 
@@ -289,14 +289,18 @@ pub(crate) fn exists(path: &Path) -> Result<bool, StoreError> {
     path.try_exists().map_err(StoreError::io("examine", path))
 }
 
-/// The numbers of the segment files in `directory`, in ascending order.
+/// No log reaches this segment, and the positions in the earlier ones do not overflow.
+const SEGMENT_NUMBER_LIMIT: u64 = STORED_NUMBER_LIMIT / SEGMENT_BYTES_MAX;
+
+/// The numbers of the segment files in `directory`, in ascending order. Files with other names are
+/// ignored.
 pub(crate) fn segment_numbers(directory: &Path) -> Result<Vec<u64>, StoreError> {
     let entries = std::fs::read_dir(directory).map_err(StoreError::io("list", directory))?;
     let mut numbers = Vec::new();
     for entry in entries {
         let path = entry.map_err(StoreError::io("list", directory))?.path();
         let number = path.file_stem().and_then(|stem| stem.to_str()?.parse().ok());
-        if let Some(number) = number
+        if let Some(number @ ..SEGMENT_NUMBER_LIMIT) = number
             && path == segment_path(directory, number)
         {
             numbers.push(number);

@@ -11,12 +11,13 @@ use std::num::NonZeroU32;
 use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
 
-use rialto_protocol::types::{Position, SessionId};
+use rialto_protocol::types::{Position, STORED_NUMBER_LIMIT, STORED_TERM_LIMIT, SessionId};
 use rialto_runtime::sys::atomic_file::{UNRESTRICTED, replace_with};
 use rialto_runtime::sys::file;
 use rialto_runtime::sys::file::{BootId, DirectoryLock};
 use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout, transmute};
 
+use crate::error::PUT_BACK_OR_ACCEPT;
 use crate::{Durability, JournalId};
 
 /// The facts that a node must not forget.
@@ -47,6 +48,9 @@ pub struct Control {
     /// The journal that has the commits after `durable`, with [`Durability::Disk`]. `None` if the
     /// commits were synced in the segments, as releases up to 0.1.7 do.
     pub journal: Option<JournalId>,
+    /// Whether that journal always has this id, and reaches `durable` while it counts. Release
+    /// 0.2.0 does not promise that.
+    pub is_in_step: bool,
     /// The highest session id that was ever proposed here; blank for none. The log may have lost
     /// it.
     pub session: SessionId,
@@ -114,8 +118,7 @@ pub enum ControlError {
     },
     /// Neither slot is valid.
     #[error(
-        "{}: both slots are damaged; restore the file from a copy, or let the node rejoin its \
-         cluster as a new incarnation", path.display()
+        "{}: both slots of the control file are damaged. {PUT_BACK_OR_ACCEPT}", path.display()
     )]
     Damaged {
         /// The file.
@@ -183,7 +186,7 @@ struct Slot {
     incarnation: u32,
     /// The sum of [`CLEAN`] and the constants after it, as far as they apply.
     flags: u16,
-    /// The upper half of the journal's id. Both halves lie where earlier releases ignore them.
+    /// The upper half of the journal's id. The halves fill two gaps of the layout.
     journal_high: u16,
     boot_id: BootId,
     durable: Position,
@@ -204,11 +207,12 @@ const CUT: u16 = 2;
 const DISK: u16 = 4;
 const COMMANDS_FAILED: u16 = 8;
 const EVENTS_FAILED: u16 = 16;
-/// The writer syncs both logs before each snapshot. Earlier releases drop this flag.
+/// The writer syncs both logs before each snapshot. Files of 0.1.5 and earlier lack this flag.
 const SNAPSHOTS_SYNCED: u16 = 32;
-/// Commits were synced in the journal. It takes the place of [`DISK`], so that a release without
-/// journals assumes a loss after a power cut.
+/// Commits were synced in the journal. It takes the place of [`DISK`].
 const JOURNAL: u16 = 64;
+/// See [`Control::is_in_step`].
+const IN_STEP: u16 = 128;
 
 impl ControlFile {
     /// Opens the file at `path`. If it does not exist, the first [`ControlFile::store`] creates it.
@@ -258,6 +262,12 @@ impl ControlFile {
             syncs_snapshots: newest.flags & SNAPSHOTS_SYNCED != 0,
             _lock: lock,
         })
+    }
+
+    /// The path of the file.
+    #[must_use]
+    pub fn path(&self) -> &Path {
+        &self.path
     }
 
     /// The state that was stored last; `None` if there is none.
@@ -350,6 +360,7 @@ impl Slot {
                 | flag(state.cut, CUT)
                 | flag(is_on_disk && state.journal.is_none(), DISK)
                 | flag(is_on_disk && state.journal.is_some(), JOURNAL)
+                | flag(state.is_in_step, IN_STEP)
                 | flag(failed.commands, COMMANDS_FAILED)
                 | flag(failed.events, EVENTS_FAILED),
             journal_high,
@@ -368,7 +379,16 @@ impl Slot {
 
     fn parse(bytes: &[u8]) -> Option<Self> {
         let (slot, _) = Self::read_from_prefix(bytes).ok()?;
-        (slot.magic == MAGIC && slot.crc == slot.crc()).then_some(slot)
+        (slot.magic == MAGIC && slot.crc == slot.crc() && slot.is_possible()).then_some(slot)
+    }
+
+    /// Whether the numbers are in range, which a valid checksum does not prove.
+    fn is_possible(&self) -> bool {
+        let counts = [self.generation, self.durable_sequence, self.members_index];
+        counts.iter().all(|count| *count < STORED_NUMBER_LIMIT)
+            && self.term < STORED_TERM_LIMIT
+            && self.incarnation < u32::MAX
+            && self.durable.is_possible()
     }
 
     /// The bytes that are written to the file.
@@ -405,6 +425,7 @@ impl Slot {
             },
             journal: NonZeroU32::new(transmute!([self.journal_low, self.journal_high]))
                 .map(JournalId),
+            is_in_step: self.flags & IN_STEP != 0,
             session: self.session,
             members: self.members,
             members_index: self.members_index,

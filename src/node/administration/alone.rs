@@ -6,7 +6,7 @@ use rialto_engine::VERSION_MAX;
 use rialto_protocol::types::Record as _;
 use rialto_runtime::ring::Producer;
 
-use crate::startup::boot::activation;
+use crate::startup::first_commands::activation;
 
 /// Carries out a request. Returns a message about what happens now, or why the request is refused.
 pub(crate) fn carry_out(

@@ -16,7 +16,7 @@ use rialto_runtime::ring::Producer;
 use serde::Serialize;
 use tracing::{info, warn};
 
-use crate::startup::boot::{Booted, SequencingMode};
+use crate::startup::booted::{Booted, SequencingMode};
 use crate::startup::days::zone_in;
 use crate::{MARKET_HALTED, NodeError};
 

@@ -17,7 +17,7 @@ use crate::monitoring::graces::FixPorts;
 use crate::monitoring::health::RenewedCertificate;
 use crate::network::access::{AccessFile, Renewal};
 use crate::network::devices::Devices;
-use crate::startup::boot::Booted;
+use crate::startup::booted::Booted;
 
 counter_set! {
     /// Counts the reloads.

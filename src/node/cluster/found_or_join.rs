@@ -18,7 +18,7 @@ use rialto_protocol::types::{ClusterKey, Position, SessionId};
 use rialto_runtime::agent::real_time;
 use tracing::{info, warn};
 
-use super::identity::{Evidence, incarnation_of};
+use super::identity::{Evidence, incarnation_by_the_clock, incarnation_of};
 use super::images::remove;
 use super::transport;
 use crate::startup::locks::open_control;
@@ -81,7 +81,7 @@ impl Heard {
 ///
 /// # Errors
 /// The control file, the cluster key or the transport cannot be used.
-pub fn founds(config: &Config, new_incarnation: bool) -> Result<bool, NodeError> {
+pub fn founds(config: &Config) -> Result<bool, NodeError> {
     let Some(cluster) = config.cluster().filter(|cluster| cluster.peers.len() > 1) else {
         return Ok(true);
     };
@@ -92,12 +92,13 @@ pub fn founds(config: &Config, new_incarnation: bool) -> Result<bool, NodeError>
     let only_listens = || voters.first() == Some(&host) && !key_file.exists();
     // Nodes ignore earlier incarnations, so the node must start in this one or a later one.
     let file = open_control(config)?;
-    let control = file.state();
-    let now = real_time();
-    let evidence =
-        Evidence { control, log_is_empty: true, cache_lost: false, new_incarnation, now };
-    let incarnation = incarnation_of(evidence).map_err(|gone| gone.error(config))?;
-    let id = NodeId { host, incarnation: incarnation.number() };
+    let evidence = Evidence {
+        control: file.state(),
+        is_whole: false,
+        new_incarnation: false,
+        now: real_time(),
+    };
+    let id = NodeId { host, incarnation: incarnation_of(evidence).number() };
     let mut key = if only_listens() {
         let mut bytes = [0; ClusterKey::BYTES];
         random(&mut bytes)?;
@@ -154,8 +155,7 @@ pub fn answering_host(config: &Config, key: &ClusterKey) -> Result<Option<u32>, 
     };
     // A higher incarnation would make the others ignore this host's node from now on.
     let known = Control::read(&config.control().directory.join("control"));
-    let by_the_clock = u32::try_from(real_time().second()).unwrap_or(u32::MAX);
-    let incarnation = known.map_or(by_the_clock, |known| known.incarnation);
+    let incarnation = known.map_or(incarnation_by_the_clock(real_time()), |it| it.incarnation);
     let id = NodeId { host: config.node().id, incarnation };
     let mut transport = transport::open(config, cluster)?;
     let codec = Codec::new(cluster.number, key);

@@ -7,7 +7,6 @@ use rialto_event_store::{Control, Durability};
 use rialto_protocol::types::{FrameChain, Nanos, Position};
 
 use super::ReplicaLog;
-use crate::startup::data_loss::Gone;
 use crate::storage::durable::RENOUNCED;
 
 /// The facts from which a starting node determines its incarnation.
@@ -15,10 +14,8 @@ use crate::storage::durable::RENOUNCED;
 pub struct Evidence<'a> {
     /// The contents of the control file, if there is one.
     pub control: Option<&'a Control>,
-    /// Whether the command log has no frame.
-    pub log_is_empty: bool,
-    /// Whether data was lost that was only in memory when the control file was written.
-    pub cache_lost: bool,
+    /// Whether the command log has every frame that the node has acknowledged.
+    pub is_whole: bool,
     /// Whether the operator passed `--new-incarnation`.
     pub new_incarnation: bool,
     /// The current time.
@@ -43,40 +40,24 @@ impl Incarnation {
     }
 }
 
-/// Determines the incarnation. Without a control file, its number is the time in seconds, which is
-/// higher than any number that was counted up from an earlier time.
-///
-/// # Errors
-/// The missing part, if the operator should look for it first.
-pub(super) fn incarnation_of(evidence: Evidence<'_>) -> Result<Incarnation, Gone> {
-    let Evidence { control, log_is_empty, cache_lost, new_incarnation, now } = evidence;
-    let Some(known) = control else {
-        let first = u32::try_from(now.second()).unwrap_or(u32::MAX);
-        return if log_is_empty || new_incarnation {
-            Ok(Incarnation::Begins(first))
-        } else {
-            Err(Gone::Control)
-        };
-    };
-    let next = known.incarnation + 1;
-    if new_incarnation {
-        return Ok(Incarnation::Begins(next));
+/// Determines the incarnation.
+pub(super) fn incarnation_of(evidence: Evidence<'_>) -> Incarnation {
+    let Evidence { control, is_whole, new_incarnation, now } = evidence;
+    match control {
+        None => Incarnation::Begins(incarnation_by_the_clock(now)),
+        Some(known) if is_whole && !new_incarnation => Incarnation::Continues(known.incarnation),
+        Some(known) => Incarnation::Begins(known.incarnation + 1),
     }
-    if log_is_empty {
-        // A log that was never durable is lost with every restart of the machine.
-        let was_durable = known.durable > Position::FIRST;
-        return if was_durable {
-            Err(Gone::Log(known.durable))
-        } else {
-            Ok(Incarnation::Begins(next))
-        };
-    }
-    let lost = cache_lost && !known.clean && known.durability == Durability::Memory;
-    Ok(if lost { Incarnation::Begins(next) } else { Incarnation::Continues(known.incarnation) })
 }
 
-/// The control file of a node that gives up its incarnation. The next start of any release takes it
-/// for a power cut that has lost acknowledged frames.
+/// An incarnation for a node that has lost count: the time in seconds, which is higher than any
+/// number that was counted up from an earlier time.
+pub(crate) fn incarnation_by_the_clock(now: Nanos) -> u32 {
+    u32::try_from(now.second()).unwrap_or(u32::MAX)
+}
+
+/// The control file of a node that gives up its incarnation. The next start takes it for a power
+/// cut that has lost acknowledged frames.
 pub(crate) fn renounced(was: &Control) -> Control {
     Control { boot_id: RENOUNCED, durability: Durability::Memory, clean: false, ..*was }
 }
@@ -105,8 +86,6 @@ pub struct Found<'a> {
     pub host: u32,
     /// Whether the node was given a market to found the cluster with.
     pub founds: bool,
-    /// The durability of this run.
-    pub durability: Durability,
     /// The members in an image that was just installed, and the index of their last change.
     pub image: Option<(&'a Members, u64)>,
     /// Where the snapshots end, the newest first.
@@ -115,16 +94,13 @@ pub struct Found<'a> {
 
 /// Makes all decisions of a start, for real nodes and simulated ones: commits the frames of the
 /// opened `log` that are known to be committed, and returns the control file of this run.
-///
-/// # Errors
-/// The files, the options and the peers contradict each other.
 pub fn start_up(
     evidence: Evidence<'_>,
     found: Found<'_>,
     log: &mut impl ReplicaLog,
-) -> Result<(Incarnation, Control), Gone> {
-    let Found { host, founds, durability, image, snapshots } = found;
-    let incarnation = incarnation_of(evidence)?;
+) -> (Incarnation, Control) {
+    let Found { host, founds, image, snapshots } = found;
+    let incarnation = incarnation_of(evidence);
     let mut was = evidence.control.copied().unwrap_or_default();
     if let Some((members, index)) = image.filter(|(_, index)| *index > was.members_index) {
         was.members = members.to_records();
@@ -150,8 +126,12 @@ pub fn start_up(
     let is_known = snapshot.is_some() && was.members_index > 0 && !evidence.new_incarnation;
     let reads_members = log.base().0 == 0 && !is_known;
     let id = NodeId { host, incarnation: incarnation.number() };
-    let mut control =
-        Control { node: host, incarnation: id.incarnation, clean: false, durability, ..was };
+    let mut control = Control { node: host, incarnation: id.incarnation, clean: false, ..was };
+    // An image can end in a term that this node has not heard of.
+    if log.chain().term > control.term {
+        control.term = log.chain().term;
+        control.vote = 0;
+    }
     if let Incarnation::Begins(_) = incarnation {
         control.vote = 0;
         if founds {
@@ -170,46 +150,43 @@ pub fn start_up(
     if founds {
         control.members_index = 0;
     }
-    Ok((incarnation, control))
+    (incarnation, control)
 }
 
 #[cfg(test)]
 mod tests {
+    use rialto_event_store::Finding;
+
     use super::*;
 
     fn known() -> Control {
         Control { incarnation: 7, durable: Position(4_096), ..Control::default() }
     }
 
-    fn evidence(control: Option<&Control>) -> Evidence<'_> {
-        let now = Nanos::from_secs(1_800_000_000);
-        Evidence { control, log_is_empty: false, cache_lost: false, new_incarnation: false, now }
+    fn evidence(control: Option<&Control>, log_is_empty: bool, has_memory: bool) -> Evidence<'_> {
+        let is_whole = Finding::of(control, log_is_empty, has_memory).is_whole();
+        Evidence { control, is_whole, new_incarnation: false, now: Nanos::from_secs(1_800_000_000) }
     }
 
     #[test]
-    fn a_killed_process_keeps_its_incarnation() {
-        assert_eq!(incarnation_of(evidence(Some(&known()))), Ok(Incarnation::Continues(7)));
+    fn a_killed_process_keeps_its_incarnation_unless_the_operator_asks_for_a_new_one() {
+        let known = known();
+        let killed = evidence(Some(&known), false, true);
+        assert_eq!(incarnation_of(killed), Incarnation::Continues(7));
+        let told = Evidence { new_incarnation: true, ..killed };
+        assert_eq!(incarnation_of(told), Incarnation::Begins(8));
     }
 
     #[test]
     fn a_node_that_lost_memory_gets_a_new_incarnation() {
-        let known = known();
-        let down = Evidence { cache_lost: true, ..evidence(Some(&known)) };
-        assert_eq!(incarnation_of(down), Ok(Incarnation::Begins(8)));
-        let on_disk = Control { durability: Durability::Disk, ..known };
-        assert_eq!(
-            incarnation_of(Evidence { control: Some(&on_disk), ..down }),
-            Ok(Incarnation::Continues(7))
-        );
-        let stopped = Control { clean: true, ..known };
-        assert_eq!(
-            incarnation_of(Evidence { control: Some(&stopped), ..down }),
-            Ok(Incarnation::Continues(7))
-        );
+        let after_power_cut = |control| incarnation_of(evidence(Some(&control), false, false));
+        assert_eq!(after_power_cut(known()), Incarnation::Begins(8));
+        let on_disk = Control { durability: Durability::Disk, ..known() };
+        assert_eq!(after_power_cut(on_disk), Incarnation::Continues(7));
+        assert_eq!(after_power_cut(Control { clean: true, ..known() }), Incarnation::Continues(7));
         // A log in memory is lost with the machine, or when its files are removed.
-        let in_memory = Control { durable: Position::FIRST, clean: true, ..known };
-        let gone = Evidence { log_is_empty: true, ..evidence(Some(&in_memory)) };
-        assert_eq!(incarnation_of(gone), Ok(Incarnation::Begins(8)));
+        let in_memory = Control { durable: Position::FIRST, clean: true, ..known() };
+        assert_eq!(incarnation_of(evidence(Some(&in_memory), true, false)), Incarnation::Begins(8));
     }
 
     #[test]
@@ -218,31 +195,18 @@ mod tests {
             let was = Control { durability: Durability::Disk, boot_id: [1; 16], clean, ..known() };
             let incarnation_with = |sound| {
                 let stored = before_repair(was, LogEnd { known: was.durable, sound });
-                let cache_lost = stored.boot_id != was.boot_id;
-                incarnation_of(Evidence { cache_lost, ..evidence(Some(&stored)) })
+                incarnation_of(evidence(Some(&stored), false, stored.boot_id == was.boot_id))
             };
-            assert_eq!(incarnation_with(Position(4_032)), Ok(Incarnation::Begins(8)));
-            assert_eq!(incarnation_with(Position(4_096)), Ok(Incarnation::Continues(7)));
+            assert_eq!(incarnation_with(Position(4_032)), Incarnation::Begins(8));
+            assert_eq!(incarnation_with(Position(4_096)), Incarnation::Continues(7));
         }
     }
 
     #[test]
-    fn a_missing_durable_log_needs_the_operators_consent() {
-        let known = known();
-        let gone = Evidence { log_is_empty: true, ..evidence(Some(&known)) };
-        assert_eq!(incarnation_of(gone), Err(Gone::Log(Position(4_096))));
-        assert_eq!(
-            incarnation_of(Evidence { new_incarnation: true, ..gone }),
-            Ok(Incarnation::Begins(8))
-        );
-        assert_eq!(incarnation_of(evidence(None)), Err(Gone::Control));
-    }
-
-    #[test]
     fn a_node_without_a_control_file_takes_the_time_as_incarnation() {
-        let blank = Evidence { log_is_empty: true, ..evidence(None) };
-        assert_eq!(incarnation_of(blank), Ok(Incarnation::Begins(1_800_000_000)));
-        let told = Evidence { new_incarnation: true, ..evidence(None) };
-        assert_eq!(incarnation_of(told), Ok(Incarnation::Begins(1_800_000_000)));
+        for log_is_empty in [false, true] {
+            let found = incarnation_of(evidence(None, log_is_empty, false));
+            assert_eq!(found, Incarnation::Begins(1_800_000_000));
+        }
     }
 }

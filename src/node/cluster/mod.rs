@@ -22,12 +22,12 @@ mod settings;
 mod transport;
 
 pub use address_check::AddressCheck;
-pub(super) use boot::boot;
+pub(super) use boot::StartingMember;
 #[cfg(test)]
 pub(super) use followers::FollowerCounters;
 pub use found_or_join::{answering_host, forget_lone_founding, founds, has_unfinished_market};
-pub(crate) use identity::renounced;
 pub use identity::{Evidence, Found, LogEnd, before_repair, start_up};
+pub(crate) use identity::{incarnation_by_the_clock, renounced};
 pub(crate) use installing::has_received_image;
 #[cfg(test)]
 pub(super) use peers::PeerCounters;

@@ -12,7 +12,7 @@ use rialto_protocol::types::{Nanos, Record as _};
 use rialto_runtime::agent::AgentError;
 
 use super::PeerTransport;
-use crate::startup::boot::activation;
+use crate::startup::first_commands::activation;
 use crate::startup::time_jump::CONFIRM;
 use rialto_sequencer::Intake;
 

@@ -13,7 +13,7 @@ use rialto_runtime::counters::{CounterBlock, CounterFile};
 use tracing::{info, warn};
 
 use crate::NodeError;
-use crate::startup::boot::{open_log, set_aside};
+use crate::startup::logs::{open_log, set_aside};
 use crate::startup::progress::Progress;
 use crate::storage::retention::Held;
 

@@ -14,8 +14,8 @@ use rialto_consensus::{Change, Members, NodeId};
 use rialto_control_plane::registry::{Expect, TRANSFERS_BLOCKED, Table};
 use rialto_engine::{ApplyError, Engine};
 use rialto_event_store::{
-    Control, ControlFile, Durability, Identity, LogKind, Options, Reader, Snapshots, Writer,
-    is_blank_log, may_continue,
+    Control, Durability, Finding, Identity, LogKind, Options, Reader, Snapshots, Writer,
+    may_continue,
 };
 use rialto_protocol::types::command::{CommandHeader, SetPhase, TermStart};
 use rialto_protocol::types::{
@@ -24,18 +24,19 @@ use rialto_protocol::types::{
 };
 use rialto_restart::{Nowhere, RestartError, current_state, lacks_beginning};
 use rialto_runtime::sys::file::{boot_id, is_volatile, sync_name};
+use rialto_sequencer::Intake;
 use zerocopy::FromZeros as _;
 
 use crate::NodeError;
 use crate::administration::exchange::{self, KEYS_BLOCKED};
-use crate::startup::boot::{holds_a_day, open_log, set_aside};
-use crate::startup::data_loss::CommandLogPast;
+use crate::cluster::incarnation_by_the_clock;
+use crate::startup::command_log::{
+    OnLoss, OpenedCommands, lock_control, open_commands, recover_log, remove_journal,
+};
 use crate::startup::days::{day_around, used_by_now};
-use crate::startup::derived;
-use crate::startup::journal::{JournalLoss, copy_journal, remove_journal};
-use crate::startup::time_jump;
-use crate::startup::unsynced::is_cache_lost;
-use rialto_sequencer::Intake;
+use crate::startup::first_commands::holds_a_day;
+use crate::startup::logs::{open_log, set_aside};
+use crate::startup::{derived, time_jump};
 
 /// The row among the facts while which the market waits for an operator after a restore. It lists
 /// the symbols that were halted before.
@@ -70,29 +71,22 @@ pub fn begin_generation(
     now: Nanos,
 ) -> Result<Restored, NodeError> {
     let logs = config.logs();
-    let mut file = ControlFile::open(&config.control().directory.join("control"))?;
+    let mut file = lock_control(config, OnLoss::Accept)?;
     let incomplete =
         || NodeError::Restart(RestartError::MarketIncomplete { directory: logs.directory.clone() });
-    let journaled = copy_journal(config, &mut file, JournalLoss::Accept)?;
-    if is_blank_log(&logs.commands())? {
+    let OpenedCommands { mut log, recovered, verdict } =
+        open_commands(config, &mut file, OnLoss::Accept, |options| open_log(config, options))?;
+    if recovered.frames == 0 {
         return Err(incomplete());
     }
     let was = file.state().copied();
-    let boot_id = boot_id().map_err(NodeError::BootId)?;
-    let cache_lost = is_cache_lost(config, was.as_ref(), boot_id)?;
-    let mut options = Options::new(LogKind::Commands, logs.command_segment_bytes);
-    if let Some(was) = &was {
-        let known = CommandLogPast::new(was, cache_lost).known;
-        options.durable = known.durable.max(journaled.unwrap_or(Position::FIRST));
-        options.unsynced = known.unsynced;
-    }
-    let mut log = open_log(config, options)?.0;
     // Frames that were received may have been committed by the others.
     let kept = *log.chain();
     log.commit(kept.end);
     let mut engine = current_state(config)?;
     time_jump::check(config, &engine, (kept.time, now), "add --today with today's date")?;
-    if cache_lost && was.is_some_and(|was| !was.clean) {
+    // A backup has no control file.
+    if was.is_some() && !matches!(verdict.finding, Finding::Stopped | Finding::Killed) {
         cut_events(config, &log, now)?;
     }
 
@@ -122,13 +116,13 @@ pub fn begin_generation(
     }
     assert_eq!(engine.last_session(), Some(session), "the engine takes a higher session id");
 
+    let boot_id = boot_id().map_err(NodeError::BootId)?;
     let mut state =
         Control { term, node: config.node().id, boot_id, session, ..Control::default() };
     if config.cluster().is_some() {
         let known = was.members.iter().map(|member| member.incarnation);
         let highest = known.fold(incarnation.max(was.incarnation), u32::max);
-        let by_the_clock = u32::try_from(now.second()).unwrap_or(u32::MAX);
-        state.incarnation = by_the_clock.max(highest.saturating_add(1));
+        state.incarnation = incarnation_by_the_clock(now).max(highest.saturating_add(1));
         let id = NodeId { host: state.node, incarnation: state.incarnation };
         frames.add(FrameKind::ConfChange, 0, Change::payload(&[Change::Found(id)]));
         state.members = Members { voters: vec![id], ..Members::default() }.to_records();
@@ -165,8 +159,8 @@ pub fn end_log_before(
     now: Nanos,
 ) -> Result<Option<u64>, Box<dyn Error + Send + Sync>> {
     let logs = config.logs();
-    let mut file = ControlFile::open(&config.control().directory.join("control"))?;
-    copy_journal(config, &mut file, JournalLoss::Accept)?;
+    recover_log(config, OnLoss::Accept)?;
+    let mut file = lock_control(config, OnLoss::Accept)?;
     let mut reader = Reader::open(&logs.commands())?;
     reader.seek_to_sequence(command)?;
     let Some(cut) = reader.next_frame()?.map(|frame| *frame.header) else { return Ok(None) };
@@ -216,7 +210,7 @@ fn last_applied(config: &Config) -> Option<u64> {
     let mut events = Reader::open(&config.logs().events()).ok()?;
     let last_line = Position(events.committed().0.checked_sub(size_of::<Line>() as u64)?);
     let last = events.frame_containing(last_line).ok()?.header;
-    // After a reboot or a start of an earlier release, unfinished events count as committed.
+    // After a reboot, unfinished events count as committed.
     Some(last.index - u64::from(may_continue(last)))
 }
 

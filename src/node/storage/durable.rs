@@ -33,9 +33,8 @@ const RECORD_INTERVAL: Duration = Duration::from_millis(100);
 /// writes, and each would cost the order thread a page fault.
 const CHECKPOINT_INTERVAL: Duration = Duration::from_secs(1);
 
-/// The boot id in the control file of a node that has given up its incarnation. No real boot has
-/// it, so with "memory" the next start of any release assumes a power cut and joins as a new
-/// member.
+/// The boot id in the control file of a node that no longer trusts its memory. No real boot has it,
+/// so the next start assumes a power cut. With "memory" that gives up the incarnation.
 pub(crate) const RENOUNCED: BootId = [0; 16];
 
 counter_set! {
@@ -118,6 +117,7 @@ pub(crate) struct BackgroundParts {
 pub(crate) struct Background {
     thread: JoinHandle<Result<(), NodeError>>,
     stop: StopFlag,
+    has_failed: StopFlag,
 }
 
 impl Background {
@@ -129,7 +129,9 @@ impl Background {
             durable: parts.durable,
             writers_reader: Some(&parts.writers_reader),
         })?;
+        let has_failed = StopFlag::default();
         let syncer = SegmentSyncer {
+            has_failed: has_failed.clone(),
             log,
             control: parts.control,
             journal: parts.journal,
@@ -142,12 +144,12 @@ impl Background {
             .name("durable".to_owned())
             .spawn(move || syncer.run(&asked))
             .map_err(NodeError::Thread)?;
-        Ok(Self { thread, stop })
+        Ok(Self { thread, stop, has_failed })
     }
 
-    /// Whether the thread has ended by itself, because a sync failed.
+    /// Whether the node must stop, because a sync failed or the journal has lost its name.
     pub(crate) fn has_failed(&self) -> bool {
-        self.thread.is_finished()
+        self.has_failed.is_set() || self.thread.is_finished()
     }
 
     /// Stops the thread, after everything committed so far is durable.
@@ -159,6 +161,8 @@ impl Background {
 
 /// The state of the thread that a [`Background`] runs.
 struct SegmentSyncer {
+    /// Asks the node to stop.
+    has_failed: StopFlag,
     log: BackgroundSync,
     control: SharedControl,
     journal: JournalMonitor,
@@ -177,6 +181,7 @@ impl SegmentSyncer {
             if recorded_at.elapsed() >= interval || self.journal.wants_checkpoint() {
                 recorded_at = Instant::now();
                 durable = Some(self.sync_and_record()?);
+                self.check_journal_name(stop)?;
             } else if !is_journaling {
                 durable = Some(self.journal.checkpoint(|| self.log.sync())?);
             }
@@ -191,7 +196,8 @@ impl SegmentSyncer {
 
     /// Makes all committed commands durable, and records that.
     fn sync_and_record(&mut self) -> Result<Watermark, NodeError> {
-        let durable = self.journal.checkpoint(|| self.log.sync_all())?;
+        let end = self.journal.checkpoint_limit(self.log.committed());
+        let durable = self.journal.checkpoint(|| self.log.sync_to(end))?;
         self.control.update(|state| Control {
             durable: durable.position,
             durable_sequence: durable.sequence,
@@ -203,6 +209,18 @@ impl SegmentSyncer {
             sequence: durable.sequence,
         });
         Ok(durable)
+    }
+
+    /// Ends the node if its journal has lost its name. The node then stops in order, so this thread
+    /// still makes the last checkpoint.
+    fn check_journal_name(&mut self, stop: &StopFlag) -> Result<(), NodeError> {
+        let Err(error) = self.journal.check_name() else { return Ok(()) };
+        self.has_failed.stop();
+        while !stop.is_set() {
+            thread::sleep(SYNC_INTERVAL);
+        }
+        self.sync_and_record()?;
+        Err(error.into())
     }
 
     /// Stores the durability in the control file, if a change between two trading days waits for

@@ -42,7 +42,7 @@ use crate::monitoring::graces;
 use crate::monitoring::latency::Latency;
 use crate::network::access::AccessFile;
 use crate::network::devices::Devices;
-use crate::startup::boot::{Booted, SequencingMode};
+use crate::startup::booted::{Booted, SequencingMode};
 use crate::{Bench, NodeError};
 
 /// Lines of the ring for the feed's datagrams on their way to the device: 1 MiB.

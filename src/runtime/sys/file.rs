@@ -336,6 +336,14 @@ pub fn sync_directory(path: &Path) -> io::Result<()> {
     File::open(path)?.sync_all()
 }
 
+/// Makes all files durable that are on the file system of `path`, with one flush of its disk.
+///
+/// # Errors
+/// An error of the operating system. It may concern any of these files, and an earlier write.
+pub fn sync_file_system(path: &Path) -> io::Result<()> {
+    Ok(rustix::fs::syncfs(File::open(path)?)?)
+}
+
 /// Durably creates a directory with its parents. Without their names, the files in them would be
 /// lost, too.
 ///

@@ -21,7 +21,7 @@ use rialto_control_plane::founding::FoundingFiles;
 use rialto_control_plane::registry::{Grant, Role};
 use rialto_engine::Engine;
 use rialto_event_store::is_blank_log;
-use rialto_node::{MakeMarket, founds, has_begun, has_unfinished_market};
+use rialto_node::{MakeMarket, OnLoss, founds, has_begun, has_unfinished_market, recover_log};
 use rialto_protocol::types::Nanos;
 use rialto_runtime::agent::real_time;
 use tracing::{info, warn};
@@ -67,6 +67,19 @@ fn left_over(file: &Path, market: &Market) -> Option<PortSecrets> {
     names.iter().all(|name| secrets.get(*name).is_some()).then(|| secrets.only(&names))
 }
 
+/// Takes the first steps of the start early, if the log may lack its market: after a power cut the
+/// market may be only in the journal.
+fn recover_unless_begun(config: &Config, on_loss: OnLoss) -> Result<(), CliError> {
+    let may_be_founding = match config.venue() {
+        Some(_) => FoundingFiles::of(config).exist(),
+        None => config.cluster().is_some(),
+    };
+    if may_be_founding || is_blank_log(&config.logs().commands())? {
+        recover_log(config, on_loss)?;
+    }
+    Ok(())
+}
+
 #[expect(clippy::needless_pass_by_value, reason = "for `map_err`")]
 fn ignore(error: ConfigError) {
     warn!(%error, "the market file is invalid and ignored; the market of the log stays in force");
@@ -80,11 +93,12 @@ impl<'a> InitialMarket<'a> {
         config_file: &'a Path,
         market_file: &'a Path,
         secrets: Option<&'a Path>,
-        new_incarnation: bool,
+        on_loss: OnLoss,
     ) -> Result<Self, CliError> {
+        recover_unless_begun(config, on_loss)?;
         let is_empty = is_blank_log(&config.logs().commands())?;
         let founds = if is_empty {
-            founds(config, new_incarnation)?
+            founds(config)?
         } else {
             // Secrets that were handed over must stay the valid ones.
             secrets.is_none_or(|file| !file.exists()) && has_unfinished_market(config)?
@@ -117,7 +131,9 @@ impl<'a> InitialMarket<'a> {
         config: &'a Config,
         config_file: &'a Path,
         compared: Option<&'a Path>,
+        on_loss: OnLoss,
     ) -> Result<Self, CliError> {
+        recover_unless_begun(config, on_loss)?;
         let founding = FoundingFiles::of(config);
         if founding.exist() {
             rialto_node::forget_lone_founding(config)?;
@@ -128,7 +144,7 @@ impl<'a> InitialMarket<'a> {
         if is_empty && !founds && config.cluster().is_none() {
             let why = format!(
                 "{}: the log of this venue is gone. Bring the directory back, or move the venue's \
-                 files away and use `rialto restore` with a backup",
+                 files away and use `rialto restore` with a backup, which undoes all later trades",
                 config.logs().commands().display()
             );
             return Err(io::Error::other(why).into());

@@ -12,7 +12,7 @@ use rialto_config::{Config, locate};
 use rialto_control_plane::host_files::typed_name;
 use rialto_control_plane::supervisor::is_watched;
 use rialto_control_plane::{files, signals};
-use rialto_node::{Bench, JournalLoss, Node, NodeError, Start, recover_journal, repair_logs};
+use rialto_node::{Bench, Node, NodeError, OnLoss, Start, repair_logs};
 use rialto_protocol::types::Nanos;
 use rialto_runtime::agent::real_time;
 use rialto_runtime::logging::{pass_on, tell};
@@ -53,9 +53,9 @@ pub struct Args {
     /// Write all order books to this file when the node stops.
     #[arg(long, value_name = "FILE")]
     books_out: Option<PathBuf>,
-    /// Start although the log or the control file is missing. A host of a cluster fetches the log
-    /// from the others. On a lone host the contents are lost: the trading day continues under a new
-    /// session id, or a new exchange begins.
+    /// Start although a file of the log or the control file is missing, damaged or an earlier copy.
+    /// A host of a cluster fetches the log from the others. A lone host loses the orders that its
+    /// files lack: the trading day continues under a new session id, or a new exchange begins.
     #[arg(long)]
     new_incarnation: bool,
     /// Source ports whose connections and datagrams order entry echoes: set by `rialto bench`.
@@ -97,14 +97,13 @@ pub fn run(args: Args) -> Result<(), CliError> {
     let config = Config::load_serving(&path)?;
     files::become_node_user(&config);
     rialto_node::FEATURES.check(&config, &path)?;
-    // Before anything asks whether the log is empty.
-    recover_journal(&config, JournalLoss::at_start(args.new_incarnation))?;
+    let on_loss = OnLoss::at_start(args.new_incarnation);
     let initial = match (config.venue(), args.market.as_deref()) {
-        (Some(_), market) => Some(InitialMarket::of_venue(&config, &path, market)?),
+        (Some(_), market) => Some(InitialMarket::of_venue(&config, &path, market, on_loss)?),
         (None, None) => None,
         (None, Some(market)) => {
             let secrets = args.secrets.as_deref();
-            Some(InitialMarket::new(&config, &path, market, secrets, args.new_incarnation)?)
+            Some(InitialMarket::new(&config, &path, market, secrets, on_loss)?)
         }
     };
     let now = real_time();

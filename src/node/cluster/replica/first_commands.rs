@@ -10,7 +10,7 @@ use rialto_protocol::types::{Line, split_record};
 use tracing::{error, info, warn};
 
 use super::logged::{Logged, continues_in_next};
-use crate::startup::boot::lowered;
+use crate::startup::first_commands::lowered;
 
 /// How far the commands have come on their way into the log.
 #[derive(Debug)]

@@ -18,7 +18,7 @@ use zerocopy::FromZeros as _;
 
 use super::pacing::Pacing;
 use super::{Replica, ReplicaLog};
-use crate::startup::boot::TERM_GRACE_MS;
+use crate::startup::alone::TERM_GRACE_MS;
 
 /// The replica's part in its cluster. Only [`Replica::change_leadership`] changes it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

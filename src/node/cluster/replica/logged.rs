@@ -10,7 +10,7 @@ use rialto_protocol::types::command::{
 };
 use rialto_protocol::types::{Line, Nanos, PutAction, Record, split_record};
 
-use crate::startup::boot::lowered;
+use crate::startup::first_commands::lowered;
 
 /// How much of a market a log has.
 #[derive(Debug, PartialEq, Eq)]
@@ -146,8 +146,8 @@ mod tests {
     use zerocopy::FromZeros as _;
 
     use super::*;
-    use crate::startup::boot::first_commands;
     use crate::startup::days::first_day;
+    use crate::startup::first_commands::first_commands;
 
     fn market_file() -> Market {
         Market::load(

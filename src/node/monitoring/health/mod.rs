@@ -40,7 +40,7 @@ use tracing::{info, warn};
 pub(crate) use upkeep::{RenewedCertificate, UpkeepCounters};
 
 use crate::NodeError;
-use crate::startup::boot::Booted;
+use crate::startup::booted::Booted;
 use crate::startup::time_jump;
 use crate::ticker::Ticker;
 

@@ -26,7 +26,7 @@ use self::repair::Repairer;
 pub(crate) use self::repair::{Unrepaired, other_hosts};
 pub use self::stopped::repair_logs;
 use crate::NodeError;
-use crate::startup::boot::Booted;
+use crate::startup::booted::Booted;
 use crate::storage::durable::SharedControl;
 use crate::ticker::Ticker;
 

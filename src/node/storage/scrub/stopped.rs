@@ -12,7 +12,7 @@ use rialto_config::{Cluster, Config};
 use rialto_consensus::{Body, Codec, LogBlock, NodeId, Packet, Serials};
 use rialto_event_store::damage::{Report, take_reports};
 use rialto_event_store::scrub::{ScrubRecord, SegmentScrub};
-use rialto_event_store::{LogKind, Snapshots, StoreError, beginning_of, sound_end};
+use rialto_event_store::{LogKind, StoreError, beginning_of, sound_end};
 use rialto_protocol::types::Position;
 use rialto_runtime::agent::real_time;
 use rialto_runtime::sys::log_positions::committed_in_this_boot;
@@ -22,8 +22,8 @@ use super::blocks::read_stored_block;
 use super::repair::{Repairer, other_hosts, store_before_repair};
 use super::{BlockRelay, RECORD, block_channel, log_unrepaired};
 use crate::cluster::{LogEnd, before_repair, open_transport};
-use crate::startup::boot::landmarks;
 use crate::startup::locks::open_control;
+use crate::startup::logs::landmarks;
 use crate::storage::durable::SharedControl;
 use crate::{NodeError, PeerTransport};
 
@@ -49,7 +49,7 @@ fn repair(
     let file = open_control(config)?;
     let logs = config.logs();
     let Some(&control) = file.state() else { return Ok(false) };
-    let snapshot = landmarks(&Snapshots::new(&config.snapshots().directory))?;
+    let snapshot = landmarks(config)?;
     let codec = Codec::new(cluster.number, &load_cluster_key(&config.control().cluster_key_file)?);
     let (mut transport, (client, relay)) = (open_transport(config, cluster)?, block_channel());
     let id = NodeId { host: control.node, incarnation: control.incarnation };
@@ -62,7 +62,9 @@ fn repair(
     let stored = |kind| {
         let (directory, durable) = match kind {
             LogKind::Commands => (logs.commands(), control.durable),
-            LogKind::Events => (logs.events(), snapshot.map_or(Position::FIRST, |it| it.1.end)),
+            LogKind::Events => {
+                (logs.events(), snapshot.map_or(Position::FIRST, |it| it.events.end))
+            }
         };
         let beginning = beginning_of(&directory).ok()?;
         let committed = committed_in_this_boot(&directory).ok()?.unwrap_or(durable).max(durable);

@@ -6,11 +6,12 @@ use std::path::{Path, PathBuf};
 
 use rialto_admin::units;
 use rialto_event_store as event_store;
-use rialto_event_store::{Control, Damage, Known, LogKind, StoreError, Survey};
-use rialto_node::{CommandLogPast, Progress};
+use rialto_event_store::{
+    Control, Damage, Finding, Known, LogKind, StoppedLog, StoreError, Survey, examine,
+    has_kept_memory,
+};
+use rialto_node::Progress;
 use rialto_protocol::types::{FrameHeader, Position};
-use rialto_runtime::sys::file::boot_id;
-use rialto_runtime::sys::log_positions::committed_in_this_boot;
 use serde_json::{Value, json};
 
 use super::LogError;
@@ -39,8 +40,8 @@ pub(super) struct InfoArgs {
 #[derive(Debug, clap::Args)]
 #[command(after_help = "Example:\n  rialto log verify /var/lib/rialto/commands\n\n\
     Exit status 1 means that the log is damaged or empty; an unfinished write at its end is not \
-    damage. A command log that lost its end looks complete: only the node's control file \
-    (--control) shows the loss. If the node is running, only committed frames are read; a stopped \
+    damage. A command log that lost its end looks complete, and so does an earlier copy: \
+    only the node's control file (--control) shows that. If the node is running, only committed frames are read; a stopped \
     node cannot start in the meantime.")]
 pub(super) struct VerifyArgs {
     /// The log's directory, which contains its segments.
@@ -52,8 +53,7 @@ pub(super) struct VerifyArgs {
 
 /// Prints the contents of the log, damaged or not.
 pub(super) fn info(args: &InfoArgs) -> Result<(), CliError> {
-    let past = past(&args.directory, args.control.as_deref())?;
-    let survey = survey(&args.directory, past)?;
+    let (survey, past) = survey(&args.directory, args.control.as_deref())?;
     let mut out = io::stdout().lock();
     if args.json {
         writeln!(out, "{}", as_json(&survey, past))?;
@@ -65,8 +65,7 @@ pub(super) fn info(args: &InfoArgs) -> Result<(), CliError> {
 
 /// Prints that the log is sound, or fails with its first damage.
 pub(super) fn verify(args: &VerifyArgs) -> Result<(), CliError> {
-    let past = past(&args.directory, args.control.as_deref())?;
-    let survey = survey(&args.directory, past)?;
+    let (survey, past) = survey(&args.directory, args.control.as_deref())?;
     if let Some(damage) = survey.damage {
         return Err(damage.into());
     }
@@ -95,39 +94,68 @@ pub(super) fn verify(args: &VerifyArgs) -> Result<(), CliError> {
     Ok(())
 }
 
-/// Reads the command log's durable position from the control file.
-fn past(directory: &Path, control: Option<&Path>) -> Result<Option<CommandLogPast>, CliError> {
-    let Some(path) = control else { return Ok(None) };
-    let control = Control::read(path)?;
-    let cache_lost = control.boot_id != boot_id()? || committed_in_this_boot(directory)?.is_none();
-    Ok(Some(CommandLogPast::new(&control, cache_lost)))
+/// What the control file says about a command log.
+#[derive(Clone, Copy, Debug)]
+struct Past {
+    durable: Position,
+    /// Whether commits after `durable` may be lost, without a trace in the log.
+    may_be_cut: bool,
 }
 
 /// A warning if commands may be missing after the end of a log that is otherwise sound.
-fn lost(survey: &Survey, past: Option<CommandLogPast>) -> Option<String> {
+fn lost(survey: &Survey, past: Option<Past>) -> Option<String> {
     let past = past.filter(|past| past.may_be_cut && !survey.in_use)?;
     Some(format!(
         "the machine went down: commands after position {}, the last position known to be durable, \
          may be lost",
-        past.known.durable
+        past.durable
     ))
 }
 
-/// Surveys the log, with a progress display.
-fn survey(directory: &Path, past: Option<CommandLogPast>) -> Result<Survey, CliError> {
+/// Surveys the log, with a progress display. With its control file, a stopped log is judged as its
+/// next start will judge it.
+fn survey(
+    directory: &Path,
+    control_file: Option<&Path>,
+) -> Result<(Survey, Option<Past>), CliError> {
     let mut progress = Progress::new("checking");
-    let known = past.map_or(Known::NOTHING, |past| past.known);
-    let survey = event_store::survey_knowing(directory, known, |survey| {
-        progress.at_record(survey.end(), extent(survey), survey.records);
-    });
-    let survey = match survey {
-        Err(StoreError::NoLog { path }) => return Err(no_log(path)),
-        surveyed => surveyed?,
+    let show = |survey: &Survey| progress.at_record(survey.end(), extent(survey), survey.records);
+    let named = |error| match error {
+        StoreError::NoLog { path } => no_log(path),
+        error => error.into(),
     };
-    if past.is_some() && survey.kind != LogKind::Commands {
+    let Some(control_file) = control_file else {
+        return Ok((event_store::survey(directory, show).map_err(named)?, None));
+    };
+
+    let control = Control::read(control_file)?;
+    let log = StoppedLog {
+        commands: directory,
+        events: None,
+        control_file,
+        control: Some(&control),
+        has_failed_sync: false,
+        has_memory: has_kept_memory(directory, Some(&control))?,
+        landmark: None,
+    };
+    let mut past = Past { durable: control.durable, may_be_cut: control.cut };
+    let mut known = Known { durable: control.durable, ..Known::NOTHING };
+    let mut fault = None;
+    match examine(log, &mut |_, _| ()) {
+        Ok(found) => {
+            past.may_be_cut |= found.finding == Finding::PossibleLoss;
+            known = found.known;
+            fault = found.fault;
+        }
+        // Its node runs.
+        Err(StoreError::Locked { .. }) => {}
+        Err(error) => return Err(error.into()),
+    }
+    let survey = event_store::survey_knowing(directory, known, show).map_err(named)?;
+    if survey.kind != LogKind::Commands {
         return Err(CliError::NotCommands { directory: directory.to_owned() });
     }
-    Ok(survey)
+    Ok((Survey { damage: fault.or(survey.damage), ..survey }, Some(past)))
 }
 
 /// The highest position that the log can reach.
@@ -139,11 +167,7 @@ fn extent(survey: &Survey) -> Position {
     }
 }
 
-fn write_text(
-    survey: &Survey,
-    past: Option<CommandLogPast>,
-    out: &mut impl Write,
-) -> io::Result<()> {
+fn write_text(survey: &Survey, past: Option<Past>, out: &mut impl Write) -> io::Result<()> {
     let Survey { kind, segment_bytes, frames, records, segments, .. } = survey;
     let state = if survey.in_use { "in use" } else { "not in use" };
     writeln!(out, "log          {kind}, {state}")?;
@@ -173,7 +197,7 @@ fn write_text(
         None => writeln!(out, "committed    unknown: the log was not opened since the last boot")?,
     }
     match past {
-        Some(past) => writeln!(out, "durable      position {}", past.known.durable)?,
+        Some(past) => writeln!(out, "durable      position {}", past.durable)?,
         None if survey.kind == LogKind::Commands => {
             writeln!(out, "durable      unknown: see --control")?;
         }
@@ -214,7 +238,7 @@ fn torn(survey: &Survey) -> Option<String> {
     ))
 }
 
-fn as_json(survey: &Survey, past: Option<CommandLogPast>) -> Value {
+fn as_json(survey: &Survey, past: Option<Past>) -> Value {
     let segments = survey.segments.iter().map(|segment| {
         json!({
             "number": segment.number,
@@ -246,7 +270,7 @@ fn as_json(survey: &Survey, past: Option<CommandLogPast>) -> Value {
         "end": survey.end().0,
         "journal_end": survey.journaled.map(|end| end.0),
         "committed": survey.committed.map(|position| position.0),
-        "durable": past.map(|past| past.known.durable.0),
+        "durable": past.map(|past| past.durable.0),
         "may_be_cut": past.map(|past| past.may_be_cut),
         "torn": torn,
         "damage": survey.damage.as_ref().map(ToString::to_string),

@@ -7,7 +7,7 @@ use rialto_config::Outage;
 use rialto_consensus::{ControlState, FrameLog as _, Members, Node, NodeParts, Settings, Timing};
 use rialto_control_plane::requests::Queue;
 use rialto_engine::VERSION_MAX;
-use rialto_event_store::{Control, Durability};
+use rialto_event_store::{Control, Durability, Finding};
 use rialto_node::{
     AddressCheck, ClusterMember, DurabilitySwitch, Evidence, Found, LogEnd, Peers, Replica,
     ReplicaLog as _, ReplicaParts, Role, before_repair, start_up,
@@ -95,10 +95,12 @@ impl World {
             file.durability = Durability::Disk;
         }
         let (log_is_empty, has_run) = (log.chain().index == 0, was.incarnation != 0);
+        let control = has_run.then_some(&was);
+        let is_renounced = std::mem::take(&mut file.is_renounced);
+        let finding = Finding::of(control, log_is_empty, !is_renounced && loss == Loss::None);
         let evidence = Evidence {
-            control: has_run.then_some(&was),
-            log_is_empty,
-            cache_lost: std::mem::take(&mut file.is_renounced) || loss != Loss::None,
+            control,
+            is_whole: finding.is_whole(),
             new_incarnation: loss == Loss::Log,
             now: self.moment(host).wall,
         };
@@ -107,12 +109,11 @@ impl World {
         let found = Found {
             host,
             founds: host == 1 && log_is_empty && self.checks.committed() == 0,
-            durability: file.durability,
             image: installed.as_ref().map(|(members, index)| (members, *index)),
             snapshots: snapshot.as_slice(),
         };
         let (_, Control { incarnation, vote, members, members_index, .. }) =
-            start_up(evidence, found, log).expect("no file is lost without the operator's word");
+            start_up(evidence, found, log);
         self.incarnations += u64::from(has_run && incarnation != was.incarnation);
         (file.incarnation, self.host_mut(host).id.incarnation) = (incarnation, incarnation);
         let members = Members::from_records(&members);

@@ -25,7 +25,7 @@ use rialto_control_plane::market::current_file;
 use rialto_control_plane::registry::{Expect, Table, Write};
 use rialto_event_store::manifest::{CLOSING, Part, Sealed, Summary, manifests};
 use rialto_event_store::{Control, Identity, LogRange, Reader};
-use rialto_node::{JournalLoss, LAST_BACKUP, has_begun, recover_journal};
+use rialto_node::{LAST_BACKUP, OnLoss, has_begun, recover_log};
 use rialto_protocol::types::Nanos;
 use rialto_runtime::agent::real_time;
 use rialto_runtime::sys::atomic_file::rewrite;
@@ -96,7 +96,7 @@ pub(crate) fn run(args: &Args) -> Result<(), Failure> {
     }
     let was_root = is_root();
     become_node_user(&config);
-    recover_journal(&config, JournalLoss::Refuse)?;
+    recover_log(&config, OnLoss::Refuse)?;
     let mut places = [&args.backup, &keys_file].into_iter().chain(&args.days);
     let make = || make(args, (&config, &file), &keys_file);
     let is_refused = was_root && !is_root() && !places.all(|it| storage::admits_node_user(it));

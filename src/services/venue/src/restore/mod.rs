@@ -18,7 +18,7 @@ use rialto_config::{Backend, Config, locate};
 use rialto_control_plane::files::become_node_user;
 use rialto_control_plane::host_files::{Place, Plan};
 use rialto_control_plane::membership::token;
-use rialto_event_store::ControlFile;
+use rialto_event_store::{ControlError, ControlFile};
 use rialto_node::{Restored, begin_generation, confirm_date, end_log_before};
 use rialto_protocol::types::Date;
 use rialto_runtime::agent::real_time;
@@ -186,7 +186,11 @@ fn from_log(args: &Args, file: &Path) -> Result<(), Failure> {
     let config = Config::load_serving(file)?;
     become_node_user(&config);
     // Fails while the node runs.
-    drop(ControlFile::open(&config.control().directory.join("control"))?);
+    let locked = ControlFile::open(&config.control().directory.join("control"));
+    if let Err(running @ ControlError::Locked { .. }) = locked {
+        return Err(running.into());
+    }
+    drop(locked);
     let place = Place::of(file, &config);
     let plan = match &place {
         _ if !args.moves() => None,

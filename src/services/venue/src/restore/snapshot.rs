@@ -14,7 +14,7 @@ use rialto_event_store::{
     ControlFile, Frame, FrameStream, LogWalk, Reader, SnapshotMark, Snapshots, WalkStart,
     beginning_of,
 };
-use rialto_node::{JournalLoss, Progress, recover_journal};
+use rialto_node::{OnLoss, Progress, recover_log};
 use rialto_protocol::types::command::VenueLimits;
 use rialto_protocol::types::{FrameChain, FrameHeader, Line, Record as _};
 use rialto_restart::{Nowhere, index_seed, lacks_beginning};
@@ -23,7 +23,7 @@ use crate::Failure;
 
 pub(super) fn run(config: &Config) -> Result<(), Failure> {
     become_node_user(config);
-    recover_journal(config, JournalLoss::Refuse)?;
+    recover_log(config, OnLoss::Refuse)?;
     let _keeps_the_node_out = ControlFile::open(&config.control().directory.join("control"))?;
     let mut commands = Reader::open(&config.logs().commands())?;
     if !lacks_beginning(&commands) {

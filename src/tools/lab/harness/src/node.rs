@@ -104,6 +104,18 @@ impl Node {
         fails(&mut self.site.command())
     }
 
+    /// Starts the node with more arguments. Returns whether it gets ready; otherwise it has failed
+    /// with an error, which is in its log.
+    #[track_caller]
+    pub fn tries_to_start(&mut self, arguments: &[&str]) -> bool {
+        self.launch(arguments);
+        let is_ready = self.process().next_line(SOON).is_ok();
+        if !is_ready {
+            self.must_fail();
+        }
+        is_ready
+    }
+
     /// Kills the node with SIGKILL, as the kernel does when memory runs out.
     pub fn kill9(&mut self) {
         self.process.take().expect("the node is running").kill();
