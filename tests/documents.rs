@@ -235,6 +235,20 @@ fn the_reference_has_every_configuration_key() {
 }
 
 #[test]
+fn the_table_of_a_start_has_a_row_for_each_finding() {
+    let source = fs::read_to_string(root().join("src/event_store/examination/finding.rs")).unwrap();
+    let variants = source.lines().skip_while(|line| *line != "pub enum Finding {").skip(1);
+    let variants = variants.take_while(|line| *line != "}").map(str::trim);
+    let variants: Vec<_> = variants.filter_map(|line| line.strip_suffix(',')).collect();
+    let page = Page::read("docs/reference/durability.md");
+    let (_, table) = page.text.split_once("| finding |").unwrap();
+    let rows = table.lines().skip(2).take_while(|line| line.starts_with('|'));
+    let rows: Vec<_> = rows.filter_map(|row| row.split('`').nth(1)).collect();
+    assert!(!variants.is_empty());
+    assert_eq!(rows, variants);
+}
+
+#[test]
 fn links_lead_somewhere_and_to_every_page() {
     let pages = pages();
     let mut broken = Vec::new();
