@@ -10,7 +10,7 @@ use super::world::{self, World};
 use crate::{ApplyError, CommandError, Engine, SNAPSHOT_FORMAT, VERSION_MAX};
 
 /// The newest version that a release has. No test rewrites the events or snapshots up to it.
-pub(super) const VERSION_RELEASED: u32 = 7;
+pub(super) const VERSION_RELEASED: u32 = 8;
 
 pub(super) fn to(version: u32) -> ActivateVersion {
     let header = CommandHeader::internal::<ActivateVersion>(Nanos::ZERO);
