@@ -61,18 +61,13 @@ check_dist() {
         --election-ms auto --kills 3 --dir target/cluster
 }
 
-# Before the tests, so that the compiler does not starve them. Mixed clusters need only the last
-# release. The earlier ones show that a stopped venue can go back with its stored data.
-build_releases() {
-    for release in 0.1.{4,5,6,7}; do tests/released/program.sh "$release"; done
-}
-
 part() {
     case $1 in
         features) cargo clippy --workspace --no-default-features --locked --all-targets -- -D warnings ;;
         rustdoc) RUSTDOCFLAGS="-D warnings" cargo doc "${ALL[@]}" --no-deps ;;
         tests)
-            build_releases
+            # Before the tests, so that the compiler does not starve them.
+            tests/released/program.sh
             cargo nextest run "${ALL[@]}" --profile long --filterset 'test(long::)'
             ;;
         dpdk-aeron)

@@ -199,18 +199,6 @@ pub(crate) mod long {
         roll_thrice(start(&[1, 2, 3]));
     }
 
-    /// Without the key the release has "memory" and this program "disk", so the hosts differ.
-    #[test]
-    fn a_cluster_without_a_durability_in_its_files_trades_through_an_upgrade_and_back() {
-        let cluster = start(&[1, 2, 3]);
-        for node in &cluster.nodes {
-            let mut config = rialto_site::NodeConfig::read(&node.site.config());
-            config.0["logs"].as_table_mut().unwrap().remove("durability").unwrap();
-            config.write(&node.site.config()).unwrap();
-        }
-        roll_thrice(cluster);
-    }
-
     /// Upgrades a cluster of the last release, goes back, upgrades it again, and activates the
     /// newest rules.
     fn roll_thrice(mut cluster: Cluster) {
@@ -228,11 +216,9 @@ pub(crate) mod long {
     }
 
     #[test]
-    fn a_founder_beside_nodes_of_the_release_begins_with_their_version() {
+    fn a_founder_beside_nodes_of_the_release_begins_a_log_that_they_follow() {
         let (mut cluster, mut orders) = (start(&[2, 3]), 0);
         let leader = trade(&cluster, &mut orders);
-        let newest = VERSION_MAX.to_string();
-        cluster.asks(leader, &["activate", &newest]).must_fail_with("is not supported by nodes");
         for at in 1..3 {
             cluster.comes_to_have(at, leader);
             assert_eq!(cluster.counter(at, "replica.unreadable"), 0);

@@ -81,6 +81,11 @@ fn logs_of_format_7_are_valid_and_give_the_same_events_byte_for_byte() {
     logs_replay("format-7", 7, "2701040004");
 }
 
+#[test]
+fn logs_of_format_8_are_valid_and_give_the_same_events_byte_for_byte() {
+    logs_replay("format-8", 8, "2701090004");
+}
+
 fn logs_replay(format: &str, version: u32, session: &str) {
     let site = site_of(format);
     for log in [site.commands(), site.events()] {
@@ -99,8 +104,10 @@ fn logs_replay(format: &str, version: u32, session: &str) {
 
 #[test]
 fn a_node_starts_from_each_released_snapshot_and_trades() {
-    let formats =
-        ["format-1", "format-2", "format-3", "format-4", "format-5", "format-6", "format-7"];
+    let formats = [
+        "format-1", "format-2", "format-3", "format-4", "format-5", "format-6", "format-7",
+        "format-8",
+    ];
     for (format, place) in formats.into_iter().flat_map(|format| [(format, 0), (format, 1)]) {
         let site = site_of(format);
         // Under version 4, trading would resume with an auction after so long a pause.

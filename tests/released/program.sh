@@ -4,7 +4,7 @@
 set -euo pipefail
 cd "$(dirname "$(realpath "$0")")/../.."
 
-RELEASE=${1:-0.1.7}
+RELEASE=${1:-0.2.0}
 commit=$(tests/released/commit.sh "$RELEASE")
 tree=$(realpath -m "${CARGO_TARGET_DIR:-target}/released/$commit-program")
 programs=(rialto-{reporter,api,desk,fix,metrics,archive,venue} rialto)

@@ -1,10 +1,11 @@
 #!/usr/bin/env bash
 # `make-N` packs the files of a venue that RIALTO has run. `open-N` checks that RIALTO continues from
 # them. N is the version of the rules of the first fixture with these files, or `disk`.
-# `back` upgrades a venue of the release whose `rialto` is FILE to RIALTO, and goes back. Its
-# file names no durability, unless the scenario is `back-disk` or `back-memory`.
+# `open-journal` checks only the power cut in the files of `make-8`.
+# `back-disk` and `back-memory` upgrade a venue of the release whose `rialto` is FILE to RIALTO, and
+# go back.
 # The files name their paths and addresses, so both run in namespaces, with FOLDER at /mnt.
-# usage: hwconfig/lab.sh tests/released/venue.sh make-N|open-N|back RIALTO FILE FOLDER
+# usage: hwconfig/lab.sh tests/released/venue.sh make-N|open-N|back-DURABILITY RIALTO FILE FOLDER
 set -euxo pipefail
 rialto=$(realpath "$2") packed=$(realpath "$3") here=$(dirname "$(realpath "$0")")
 mount --bind "$4" /mnt
@@ -503,13 +504,153 @@ open-disk() {
     done
 }
 
+# zero_from POSITION LOG: the log's only used segment loses its bytes from there on.
+zero_from() {
+    truncate --size "$1" "$2/00000000.seg"
+    truncate --size 1M "$2/00000000.seg"
+}
+
+has_last_orders_only_in_journal() {
+    grep --quiet journaled "$1/logs/commands/journal" && ! grep --quiet journaled "$1"/logs/*/*.seg
+}
+
+# cut_power HOST...: starts the stopped hosts, and kills them just after they have confirmed orders.
+# Their logs then lose what was not synced. `HOST.told` and `HOST.session` of the first host keep
+# what the broker was told. If a checkpoint comes before the kill, this fails, and must be repeated.
+cut_power() {
+    local host
+    local -A events_end
+    for host; do
+        events_end[$host]=$("$rialto" log verify "$host/logs/events" | sed -n 's/.*up to position //p')
+        # A snapshot would sync both logs.
+        sed -i 's/^every_commands = .*/every_commands = 100000/' "$host/node.toml"
+        start "$host"
+    done
+    says accepted order_at "$1" ALFA01 buy 2 ACME 24.60
+    order_at "$1" BETA01 --json --wait-ms 100 'sell 2 ACME 24.60 id=journaled-1' \
+        'sell 7 ACME 25.07 id=journaled-2' >"$1.told" 2>said
+    kill -9 "${nodes[@]}"
+    wait
+    nodes=()
+    says "" has_no_processes
+    sed -n 's/^logged out of session \([0-9]*\).*/\1/p' said >"$1.session"
+    grep --quiet '"price":250700' "$1.told"
+    for host; do
+        zero_from "$(durable_position "$host")" "$host/logs/commands"
+        zero_from "${events_end[$host]}" "$host/logs/events"
+        rm "$host"/logs/{commands,events}/positions
+        has_last_orders_only_in_journal "$host"
+    done
+}
+
+# The newer slot of the control file has the higher position.
+durable_position() {
+    for at in 56 4152; do od -An -tu8 -j$at -N8 "$1/control/control"; done | sort -n | awk 'END { print $1 }'
+}
+
+# sign_in: puts the cookie of a new browser session into the file `cookie`.
+sign_in() {
+    on 1 api link --account 1001 | grep -o '/sign-in.*' >used-link
+    web "$(<used-link)" --include | sed -n 's/^set-cookie: \([^;]*\).*/\1/p' >cookie
+}
+
+# An order with the number that the carried order has taken.
+reuse_number() { order ALFA01 --first-ref 1 --sequence 0 buy 1 ACME 24.00 || true; }
+
+make-8() {
+    boot 1
+    set_clock "2027-01-05 10:00"
+    # Without limits only the rules bound an order's price. Two ports cancel on disconnect.
+    sed -e '/_bps\|^cut_\|^random_/d' -e '/"BETAFX"/s/"keep"/"cancel"/' \
+        -e '/"BETAFX"/{p;s/BETAFX/BETA02/;s/"cancel"/&, grace_ms = 15000/}' "$here/venue-4/market.toml" >open.toml
+    printf '%s\n' 'node = { host_checks = "off", outage_s = 4000000000 }' 'capacity.orders = 4096' \
+        'snapshots.every_commands = 5' 'logs = { command_segment_mib = 1, event_segment_mib = 1 }' >lone.toml
+    "$rialto" init --market open.toml --settings lone.toml --address 127.0.1.100 --directory /mnt/lone
+    start lone
+    says accepted lone_order sell 10 ACME 25.03
+    says executed order_at lone ALFA01 buy 10 ACME 25.03
+    says .snapshot find lone -name '*.snapshot'
+    stop
+    cut_power lone
+
+    printf '%s\n' 'node.outage_s = 4000000000' \
+        'fix.session = [{ comp_id = "BETA", port = "BETAFX", cancel_on_disconnect = false }]' >settings.toml
+    found /mnt/open.toml --api-firm ALFA --unsafe-api-firm
+    order ALFA01 buy 30 ACME 20.00 gtc
+    on 1 market day-end
+    on 1 market day-start
+    says rejected reuse_number
+    order BETA01 sell 1 ACME 500000.00 || true
+    # The collar keeps this market order from the carried bid.
+    says canceled order BETA01 sell 1 ACME market
+    says 39=0 fix 11=over-fix 1 'D|11=over-fix|55=ACME|54=2|60=NOW|38=3|40=2|44=26.00|59=0'
+    # Without its quorum the leader stalls, and then extends this port's grace period.
+    order BETA02 sell 1 ACME 27.00
+    kill -STOP "${nodes[1]}"
+    sleep 1.5
+    kill -CONT "${nodes[1]}"
+    sign_in
+    says 1001 browser /v1/account
+    web /v1/session --request DELETE --header "Cookie: $(<cookie)" \
+        --header 'Origin: http://127.0.1.100:8080' --header 'X-Account: 1001'
+    fill_log 120
+    for host in 1 2; do says manifest ls $host/archive/2701050001; done
+    on 1 backup backup
+    stop
+    cut_power 1 2
+    XZ_OPT=-9 tar --create --xz --file "$packed" lone 1 2 {lone,1}.{told,session} api.key backup backup.keys
+}
+
+# repeat_session HOST: what the venue now tells the broker of `cut_power` about the same session.
+repeat_session() { order_at "$1" BETA01 --json --session "$(<"$1.session")" query; }
+
+open-journal() {
+    local hosts host first
+    tar --extract --no-same-owner --file "$packed"
+    boot 2
+    set_clock "2027-01-05 11:00"
+    for hosts in lone "1 2"; do
+        first=${hosts% *}
+        for host in $hosts; do
+            has_last_orders_only_in_journal "$host"
+            start "$host"
+        done
+        timeout_s=180 says "$(<"$first.told")" repeat_session "$first"
+        says "7 at 25.07" order_at "$first" ALFA01 --session "$(<"$first.session")" buy 7 ACME 25.07 ioc
+        says 24.6 trades "$first"
+        stop
+        for host in $hosts; do
+            says ": equal" "$rialto" log replay "$host/logs/commands" --events "$host/logs/events"
+        done
+    done
+}
+
+open-8() {
+    tar --extract --no-same-owner --file "$packed"
+    boot 2
+    set_clock "2027-01-05 11:00"
+    start 1
+    start 2
+    says "" join 3
+    start 3
+    says rejected reuse_number
+    # BETA02 loses its order after its grace period. That of BETAFX would have ended before.
+    timeout_s=120 says Canceled "$rialto" log dump 1/logs/events --kind Canceled
+    says "3 at 26.00" order ALFA01 buy 10 ACME 26.00 ioc
+    sign_in
+    says '"lastSignOut":1799143223372' browser /v1/account
+    for host in 1 2 3; do has_all $host; done
+    stop
+    "$rialto" restore backup --drill
+}
+
 # The release founds the venue, so its rules stay active whichever newer ones RIALTO knows.
 back() {
     local new=$rialto rialto=$packed day
     set_clock "2026-12-21 10:00"
     printf '%s\n' 'archive = { keep_days = 2, copies = "/mnt/days" }' 'reporter.firms = ["ALFA"]' \
         'fix.session = [{ comp_id = "BETA", port = "BETAFX" }]' >settings.toml
-    found "$here/venue-4/market.toml" "$@"
+    found "$here/venue-4/market.toml" --api-firm ALFA --unsafe-api-firm "$@"
     order ALFA01 buy 30 ACME 24.50 gtc id=kept/1
     end_date 261221
     for day in 22 23 24 28; do
@@ -544,8 +685,7 @@ back() {
         says "2 days" reconcile $host
         says 4711 desk $host admin2 action 1
     done
-    on 1 api link --account 1001 | grep -o '/sign-in.*' >used-link
-    web "$(<used-link)" --include | sed -n 's/^set-cookie: \([^;]*\).*/\1/p' >cookie
+    sign_in
     says '"clientOrderId":"kept/1"' browser '/v1/orders?open=true'
     says '"costQuantity":"22"' browser /v1/account/holdings
     stop

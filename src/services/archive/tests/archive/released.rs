@@ -17,6 +17,7 @@ fn archives_of_all_releases_are_valid() {
         ("format-5", 3, "2612310003"),
         ("format-6", 3, "2701020003"),
         ("format-7", 3, "2701040003"),
+        ("format-8", 3, "2701090003"),
     ] {
         let released = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../../tests/released");
         let found = archives(&released.join(format).join("archive")).unwrap();

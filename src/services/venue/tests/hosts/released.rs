@@ -12,8 +12,13 @@ fn open(scenario: &str, files: &str) {
 }
 
 #[test]
-fn stopped_and_killed_hosts_of_the_last_release_without_a_journal_keep_their_orders() {
+fn stopped_and_killed_hosts_of_a_release_without_a_journal_keep_their_orders() {
     open("open-disk", "tests/released/venue-disk/files.tar.xz");
+}
+
+#[test]
+fn after_a_power_cut_the_journals_of_a_release_give_back_every_confirmed_order() {
+    open("open-journal", "tests/released/venue-8/files.tar.xz");
 }
 
 mod long {
@@ -54,32 +59,22 @@ mod long {
     }
 
     #[test]
+    fn a_venue_of_version_8_keeps_its_fix_orders_its_carried_numbers_and_its_sign_out() {
+        open("open-8", "tests/released/venue-8/files.tar.xz");
+    }
+
+    #[test]
     fn a_venue_with_durability_disk_goes_back_to_the_last_release() {
-        go_back("back-disk", "0.1.7");
+        go_back("back-disk");
     }
 
     #[test]
     fn a_venue_with_durability_memory_goes_back_to_the_last_release() {
-        go_back("back-memory", "0.1.7");
+        go_back("back-memory");
     }
 
-    #[test]
-    fn a_venue_of_version_7_goes_back_to_its_release() {
-        go_back("back", "0.1.6");
-    }
-
-    #[test]
-    fn a_venue_of_version_6_goes_back_to_its_release() {
-        go_back("back", "0.1.5");
-    }
-
-    #[test]
-    fn a_venue_of_version_5_goes_back_to_its_release() {
-        go_back("back", "0.1.4");
-    }
-
-    fn go_back(scenario: &str, release: &str) {
+    fn go_back(scenario: &str) {
         let script = concat!(env!("CARGO_MANIFEST_DIR"), "/../../../tests/released/program.sh");
-        open(scenario, output(Command::new(script).arg(release)).unwrap().trim());
+        open(scenario, output(&mut Command::new(script)).unwrap().trim());
     }
 }
