@@ -24,7 +24,7 @@ fn join_in_version_1(host: u32, cluster: u64, key: &ClusterKey) -> Vec<u8> {
 }
 
 #[test]
-fn a_host_that_never_answers_in_version_2_is_refused_with_the_upgrade_step() {
+fn a_host_that_sends_version_1_is_refused_with_the_upgrade_step() {
     // The key is accepted, and has no effect.
     let cluster = Cluster::new("refuse_old_messages = false", [STEADY_MS; 2], &Setup::default());
     let site = &cluster.nodes[0].site;
@@ -45,8 +45,8 @@ fn a_host_that_never_answers_in_version_2_is_refused_with_the_upgrade_step() {
         cluster.counter(0, "replica.earlier_hosts") == 1
     });
 
-    site.await_log("host 4 does not answer in version 2 of the messages");
-    site.await_log("upgrade that host to release 0.1.7 first");
+    site.await_log("host 4 runs a release before 0.2.0");
+    site.await_log("upgrade all other hosts to 0.2.0, and only then to this release");
     assert_eq!(cluster.counter(0, "replica.learners"), 0);
     cluster.traded();
 }
@@ -101,7 +101,7 @@ mod long {
         }
         for at in 0..3 {
             cluster.comes_to_have(at, leader);
-            eventually("all send version 2", || cluster.counter(at, "replica.earlier_hosts") == 0);
+            assert_eq!(cluster.counter(at, "replica.earlier_hosts"), 0);
             assert_eq!(cluster.counter(at, "replica.unreadable"), 0);
         }
         cluster.stop();

@@ -4,27 +4,27 @@
 //! answered by a *hello*: a request for no frames, which names the highest serial number seen from
 //! its receiver. The receiver continues after that number, in case its clock was set back.
 //!
-//! Messages of version 1 have no serial number, so they are dropped too. Release 0.1.7 sends them
-//! to a host until that has sent it any message of version 2, such as the hello. Only its status
-//! requests are answered, because a host that starts or repairs its logs never changes the version.
+//! A host of a release before 0.2.0 shows itself in one of two ways. It begins with version 1 of
+//! the messages, which is not authenticated here, so such a message only names the host. Once it
+//! sends version 2, its reports lack fields, and then all its messages are dropped.
 
 use std::collections::BTreeMap;
 
 use rialto_protocol::types::Nanos;
 
-use crate::codec::{Body, Contents, Fetch, Version};
+use crate::codec::{Body, Contents, Fetch};
 
 /// The shortest interval between two hellos to one host.
 const HELLO_INTERVAL: Nanos = Nanos::from_millis(100);
-/// A host that still sends version 1 after this many hellos is refused. Fewer may have been lost.
-const HELLOS_MAX: u8 = 8;
-/// A refused host counts as gone after this silence.
-const REFUSED_SILENCE: Nanos = Nanos::from_secs(3);
+/// A host counts as one of an earlier release for this long after the last sign of that.
+const EARLIER_RELEASE_SPAN: Nanos = Nanos::from_secs(3);
+/// Such a host is named again only after this time without a sign.
+const NAMING_PAUSE: Nanos = Nanos::from_secs(60);
 /// Size of the replay window, in words of 64 serial numbers. It is wide because Aeron's streams
 /// overtake each other while a follower lags.
 const WINDOW_WORDS: usize = 1_024;
 
-/// Authentic messages that were dropped as replays.
+/// Messages that were dropped as possible replays.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Dropped {
     /// Messages that had been received before.
@@ -74,10 +74,10 @@ pub(crate) struct Channels {
 struct Channel {
     window: Window,
     next_hello: Nanos,
-    /// Hellos that answered dropped messages of version 1, since the host last sent version 2.
-    ignored_hellos: u8,
-    /// When the last such message arrived.
-    version_1_at: Nanos,
+    /// When the host last showed a sign of an earlier release.
+    earlier_release_at: Option<Nanos>,
+    /// The host's messages are dropped until this time, because one was a short report.
+    refused_until: Nanos,
     /// The highest commit index that was sent to the host.
     announced_commit: u64,
 }
@@ -87,15 +87,11 @@ struct Channel {
 pub(crate) enum Admission {
     /// The message is new.
     Fresh,
-    /// The message is a status request of version 1. It is answered, but it may be a replay, and so
-    /// is no sign of life.
-    AnswerOnly,
     /// The message is dropped.
     Drop,
     /// The message is dropped, and its sender gets this hello.
     Hello(Fetch),
-    /// The message is dropped, and its sender has now ignored [`HELLOS_MAX`] hellos. This is
-    /// returned once, until the sender has used version 2.
+    /// The message is dropped, and its sender is to be named as a host of an earlier release.
     Refuse,
 }
 
@@ -105,57 +101,38 @@ impl Channels {
         Self { hosts: BTreeMap::new(), serials: Serials::new(wall), dropped }
     }
 
-    /// Checks that a message of `host` is no replay.
+    /// Checks that a message of `host` is no replay, and that the host is not refused.
     pub(crate) fn admit(
         &mut self,
         now: Nanos,
         host: u32,
-        version: Version,
+        serial: u64,
         contents: &Contents<'_>,
     ) -> Admission {
-        let Version::Two { serial } = version else {
-            return self.admit_version_1(now, host, contents);
-        };
         // Before the check, because both hosts may have had their clocks set back.
         if let Contents::Body(body) = contents {
             self.serials.follow_hello(body);
         }
         let channel = self.hosts.entry(host).or_default();
         match channel.window.admit(serial) {
-            Ok(()) => {
-                channel.ignored_hellos = 0;
-                return Admission::Fresh;
-            }
+            Ok(()) => return channel.admit_new(now, contents),
             Err(Replay::Repeated) => self.dropped.repeated += 1,
             Err(Replay::Outdated) => self.dropped.outdated += 1,
         }
         channel.take_due_hello(now).map_or(Admission::Drop, Admission::Hello)
     }
 
+    /// Counts a message of version 1 as dropped. Returns whether its `host` is to be named.
     #[cold]
-    fn admit_version_1(&mut self, now: Nanos, host: u32, contents: &Contents<'_>) -> Admission {
-        // The answer has version 2, and so does the work of a hello.
-        if matches!(contents, Contents::Body(Body::Survey)) {
-            return Admission::AnswerOnly;
-        }
+    pub(crate) fn drop_version_1(&mut self, now: Nanos, host: u32) -> bool {
         self.dropped.outdated += 1;
-        let channel = self.hosts.entry(host).or_default();
-        channel.version_1_at = now;
-        let Some(hello) = channel.take_due_hello(now) else { return Admission::Drop };
-        channel.ignored_hellos = channel.ignored_hellos.saturating_add(1);
-        if channel.ignored_hellos == HELLOS_MAX + 1 {
-            Admission::Refuse
-        } else {
-            Admission::Hello(hello)
-        }
+        self.hosts.entry(host).or_default().note_earlier_release(now)
     }
 
-    /// Number of hosts that are refused, and still send version 1.
+    /// Number of hosts that have lately shown a sign of an earlier release.
     pub(crate) fn earlier_hosts(&self, now: Nanos) -> usize {
-        let is_refused = |channel: &&Channel| {
-            channel.ignored_hellos > HELLOS_MAX && now.since(channel.version_1_at) < REFUSED_SILENCE
-        };
-        self.hosts.values().filter(is_refused).count()
+        let signs = self.hosts.values().filter_map(|channel| channel.earlier_release_at);
+        signs.filter(|at| now.since(*at) < EARLIER_RELEASE_SPAN).count()
     }
 
     /// The highest commit index that was sent to `host`.
@@ -178,6 +155,23 @@ enum Replay {
 }
 
 impl Channel {
+    /// Decides on a message that is no replay.
+    fn admit_new(&mut self, now: Nanos, contents: &Contents<'_>) -> Admission {
+        if matches!(contents, Contents::ShortReport) {
+            self.refused_until = now.after(EARLIER_RELEASE_SPAN);
+            if self.note_earlier_release(now) {
+                return Admission::Refuse;
+            }
+        }
+        if now < self.refused_until { Admission::Drop } else { Admission::Fresh }
+    }
+
+    /// Records a sign that the host runs an earlier release. Returns whether it is to be named.
+    fn note_earlier_release(&mut self, now: Nanos) -> bool {
+        let last = self.earlier_release_at.replace(now);
+        last.is_none_or(|at| now.since(at) >= NAMING_PAUSE)
+    }
+
     /// The hello for this host, if one is due. The interval until the next one then begins.
     fn take_due_hello(&mut self, now: Nanos) -> Option<Fetch> {
         if now < self.next_hello {

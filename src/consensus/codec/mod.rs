@@ -13,8 +13,7 @@ use raft::eraftpb::{Entry, EntryType, Message, MessageType};
 use rialto_protocol::types::{ClusterKey, FRAME_HEADER_BYTES, FrameHeader, FrameKind, Line};
 use zerocopy::{FromBytes, FromZeros, Immutable, IntoBytes, KnownLayout};
 
-pub(crate) use self::mac::Version;
-use self::mac::{Authenticated, Keys};
+use self::mac::{Authenticated, MessageKey};
 pub(crate) use self::replication::{Carried, Receiver, heartbeat};
 use crate::health::fitness::Report;
 use crate::{
@@ -149,8 +148,8 @@ pub enum CodecError {
     /// The MAC does not match this cluster's key.
     #[error("not authenticated by this cluster's key")]
     Mac,
-    /// The message has another protocol, version or cluster.
-    #[error("of another version or cluster")]
+    /// The message has another protocol or version.
+    #[error("of another protocol or version")]
     Foreign,
     /// The message is authentic, but this version would not write it.
     #[error("malformed")]
@@ -162,7 +161,7 @@ pub enum CodecError {
 pub struct Codec {
     cluster: u64,
     /// The keys of the ring: the one in use, then those that peers may use during a rotation.
-    keys: Vec<Keys>,
+    keys: Vec<MessageKey>,
     revision: u64,
 }
 
@@ -171,7 +170,8 @@ pub struct Codec {
 pub(crate) struct Incoming<'a> {
     pub(crate) from: NodeId,
     pub(crate) to: Option<NodeId>,
-    pub(crate) version: Version,
+    /// Rises with each message of the sender, whichever host receives it.
+    pub(crate) serial: u64,
     pub(crate) contents: Contents<'a>,
 }
 
@@ -181,6 +181,8 @@ pub(crate) enum Contents<'a> {
     Body(Body<'a>),
     /// A health report.
     Report(Report),
+    /// A health report that lacks fields, as only releases before 0.2.0 send it.
+    ShortReport,
     /// A new frame with its append.
     Carried(Carried<'a>),
     /// A heartbeat that only announces a commit, and gets no response.
@@ -257,7 +259,7 @@ impl Codec {
     #[must_use]
     pub fn new(cluster: u64, key: &ClusterKey) -> Self {
         let revision = key.revision();
-        let keys = key.each().iter().map(|key| Keys::new(cluster, key)).collect();
+        let keys = key.each().iter().map(|key| MessageKey::new(cluster, key)).collect();
         Self { cluster, keys, revision }
     }
 
@@ -311,6 +313,17 @@ impl Codec {
         })
     }
 
+    /// The host that `bytes` name as their sender, if they look like a message of this cluster in
+    /// version 1, as only releases before 0.2.0 send it. Nothing is authenticated, so this may only
+    /// be a reason to tell the operator.
+    pub(crate) fn sender_of_version_1(&self, bytes: &[u8]) -> Option<u32> {
+        let (envelope, _) = Envelope::read_from_prefix(bytes).ok()?;
+        // Version 1 has the cluster's number in place of the serial number.
+        let is_of_version_1 =
+            envelope.magic == MAGIC && envelope.version == 1 && envelope.serial == self.cluster;
+        is_of_version_1.then_some(envelope.sender().host)
+    }
+
     /// Decodes a message. An append that carries its frame is decoded as that frame.
     ///
     /// # Errors
@@ -321,20 +334,18 @@ impl Codec {
             Contents::Body(body) => body,
             Contents::Carried(Carried { header, payload, .. }) => Body::Frame { header, payload },
             Contents::Notice(heartbeat) => Body::Raft(heartbeat),
-            Contents::Report(_) => return Err(CodecError::Malformed),
+            Contents::Report(_) | Contents::ShortReport => return Err(CodecError::Malformed),
         };
         Ok(Packet { from, to, body })
     }
 
     /// Decodes a message of any kind.
     pub(crate) fn receive<'a>(&self, bytes: &'a [u8]) -> Result<Incoming<'a>, CodecError> {
-        let Authenticated { envelope, version, rest } = self.authenticate(bytes)?;
+        let Authenticated { envelope, serial, rest } = self.authenticate(bytes)?;
         let from = envelope.sender();
         let to = envelope.receiver();
         let contents = match envelope.kind {
-            report::REPORT => {
-                report::read(&envelope, rest).filter(|_| to.host != 0).map(Contents::Report)
-            }
+            report::REPORT => report::read(&envelope, rest).filter(|_| to.host != 0),
             replication::CARRIED => {
                 Self::read_carried(from, &envelope, rest).map(Contents::Carried)
             }
@@ -344,7 +355,7 @@ impl Codec {
             _ => Some(Contents::Body(Self::packet(&envelope, rest)?.body)),
         };
         let contents = contents.filter(|_| from.host != 0).ok_or(CodecError::Malformed)?;
-        Ok(Incoming { from, to: (to.raft() != 0).then_some(to), version, contents })
+        Ok(Incoming { from, to: (to.raft() != 0).then_some(to), serial, contents })
     }
 
     /// Decodes a message that has a [`Body`].

@@ -4,7 +4,7 @@ use rialto_event_store::{ExchangeId, Identity};
 use rialto_protocol::types::Nanos;
 use zerocopy::{FromBytes, Immutable, IntoBytes};
 
-use super::{Body, Codec, Envelope, Packet};
+use super::{Body, Codec, Contents, Envelope, Packet};
 use crate::health::fitness::Report;
 use crate::membership::history::{History, Mismatch};
 use crate::{Fitness, NodeId, Reception, SettingHashes, Troubles};
@@ -33,12 +33,6 @@ struct Trailer {
     probes: [u64; 2],
     /// 1 if the trouble "no link" is only the verdict of the probes.
     is_isolated: u64,
-}
-
-/// The fields that follow the trailer. Release 0.1.7 does not send them.
-#[derive(Default, FromBytes, IntoBytes, Immutable)]
-#[repr(C)]
-struct Extension {
     lost_hosts: u64,
     naks: u64,
 }
@@ -79,31 +73,32 @@ impl Codec {
             reconciled: report.reconciled,
             probes: report.probes,
             is_isolated: report.fitness.is_isolated.into(),
+            lost_hosts: report.reception.lost_hosts,
+            naks: report.reception.naks,
         };
         out.extend_from_slice(payload.as_bytes());
         out.extend_from_slice(trailer.as_bytes());
-        let Reception { lost_hosts, naks } = report.reception;
-        out.extend_from_slice(Extension { lost_hosts, naks }.as_bytes());
         out.resize(out.len() + padding, 0);
         self.sign(out);
     }
 }
 
 /// Ignores other fields and further bytes, so that a later release can report more.
-pub(super) fn read(envelope: &Envelope, payload: &[u8]) -> Option<Report> {
+pub(super) fn read(envelope: &Envelope, bytes: &[u8]) -> Option<Contents<'static>> {
+    if bytes.len() < size_of::<Payload>() + size_of::<Trailer>() {
+        return Some(Contents::ShortReport);
+    }
     let troubles = Troubles(envelope.wanted.try_into().ok()?);
     let (Payload { settings, exchange, generation, committed, mark, refusal }, more) =
-        Payload::read_from_prefix(payload).ok()?;
+        Payload::read_from_prefix(bytes).ok()?;
     let identity = Identity { exchange: ExchangeId(exchange), generation };
     let identity = (exchange != [0; 16]).then_some(identity);
     let refusals = [Mismatch::OtherExchange, Mismatch::OtherHistory];
     let refusal = refusals.into_iter().find(|why| *why as u64 == refusal);
-    let (Trailer { reconciled, probes, is_isolated }, more) =
+    let (Trailer { reconciled, probes, is_isolated, lost_hosts, naks }, _) =
         Trailer::read_from_prefix(more).ok()?;
-    let Extension { lost_hosts, naks } =
-        Extension::read_from_prefix(more).map_or_default(|(extension, _)| extension);
     let companions = envelope.index.try_into().ok()?;
-    Some(Report {
+    Some(Contents::Report(Report {
         fitness: Fitness { troubles, companions, is_isolated: is_isolated != 0 },
         pause: Nanos(envelope.commit),
         settings,
@@ -114,7 +109,7 @@ pub(super) fn read(envelope: &Envelope, payload: &[u8]) -> Option<Report> {
         reconciled,
         probes,
         reception: Reception { lost_hosts, naks },
-    })
+    }))
 }
 
 #[cfg(test)]
@@ -123,7 +118,7 @@ mod tests {
     use rialto_protocol::types::ClusterKey;
 
     use super::super::mac::MAC_BYTES;
-    use super::super::{CodecError, Contents, Incoming, Version};
+    use super::super::{CodecError, Incoming};
     use super::*;
 
     proptest! {
@@ -149,20 +144,15 @@ mod tests {
             let (from, to, mut bytes) = (NodeId::first(1), NodeId::first(2), Vec::new());
             codec.encode_report(from, to, &report, 0, 77, &mut bytes);
             let contents = Contents::Report(report);
-            let version = Version::Two { serial: 77 };
-            let sent = Ok(Incoming { from, to: Some(to), version, contents });
+            let sent = Ok(Incoming { from, to: Some(to), serial: 77, contents });
             prop_assert_eq!(&codec.receive(&bytes), &sent);
 
             let mut longer = [&bytes[..bytes.len() - MAC_BYTES], &[9; 8]].concat();
             codec.sign(&mut longer);
             prop_assert_eq!(&codec.receive(&longer), &sent);
-            let mut earlier = bytes[..bytes.len() - MAC_BYTES - size_of::<Extension>()].to_vec();
-            codec.sign(&mut earlier);
-            let contents = Contents::Report(Report { reception: Reception::default(), ..report });
-            prop_assert_eq!(codec.receive(&earlier).unwrap().contents, contents);
             let mut cut = bytes[..at.max(size_of::<Envelope>())].to_vec();
             codec.sign(&mut cut);
-            prop_assert_eq!(codec.receive(&cut), Err(CodecError::Malformed));
+            prop_assert_eq!(codec.receive(&cut).unwrap().contents, Contents::ShortReport);
             bytes[at] ^= 1;
             prop_assert_eq!(codec.receive(&bytes), Err(CodecError::Mac));
         }

@@ -1,7 +1,7 @@
 //! Tests that encoded messages are decoded unchanged, and that all other bytes are refused.
 
 use proptest::prelude::*;
-use rialto_protocol::types::{Cause, FrameChain, Nanos};
+use rialto_protocol::types::{Cause, FrameChain, Nanos, STORED_NUMBER_LIMIT, STORED_TERM_LIMIT};
 
 use super::*;
 
@@ -38,7 +38,7 @@ fn heartbeat() -> Packet<'static> {
 
 /// A raft message of any kind that is sent, with random fields.
 fn any_raft() -> impl Strategy<Value = Packet<'static>> {
-    let fields = (1..u64::from(u32::MAX), any::<[u64; 5]>(), any::<bool>(), any::<bool>());
+    let fields = (1..u64::from(STORED_TERM_LIMIT), any::<[u64; 5]>(), any::<bool>(), any::<bool>());
     (0..RAFT_KINDS.len(), fields, 0..=MESSAGE_ENTRIES_MAX).prop_map(
         |(
             kind,
@@ -49,7 +49,7 @@ fn any_raft() -> impl Strategy<Value = Packet<'static>> {
             message.set_msg_type(RAFT_KINDS[kind].1);
             (message.from, message.to, message.term) = (FROM.raft(), TO.raft(), term);
             message.log_term = log_term % (term + 1);
-            message.index = index >> 1;
+            message.index = index % (STORED_NUMBER_LIMIT - MESSAGE_ENTRIES_MAX as u64);
             (message.commit, message.commit_term) = (commit, commit_term);
             (message.reject_hint, message.reject) = (reject_hint, reject);
             if transfer {
@@ -74,17 +74,7 @@ proptest! {
     #[test]
     fn every_raft_message_is_decoded_unchanged(packet in any_raft()) {
         let bytes = encoded(&packet);
-        prop_assert_eq!(&codec().decode(&bytes), &Ok(packet.clone()));
-        let of_version_1 = codec().in_version_1(&bytes);
-        prop_assert_eq!(codec().decode(&of_version_1), Ok(packet));
-    }
-
-    #[test]
-    fn any_changed_bit_breaks_the_mac_of_version_1(packet in any_raft(), at in any::<usize>()) {
-        let mut bytes = codec().in_version_1(&encoded(&packet));
-        let bit = at % (bytes.len() * 8);
-        bytes[bit / 8] ^= 1 << (bit % 8);
-        prop_assert_eq!(codec().decode(&bytes), Err(CodecError::Mac));
+        prop_assert_eq!(codec().decode(&bytes), Ok(packet));
     }
 
     /// Bytes with a valid MAC are either refused, or decoded to a message that encodes to the same
@@ -113,10 +103,9 @@ proptest! {
         }
         codec().sign(&mut bytes);
         // The other contents have a test of their own.
-        if let Ok(Incoming { from, to, version, contents: Contents::Body(body) }) =
+        if let Ok(Incoming { from, to, serial, contents: Contents::Body(body) }) =
             codec().receive(&bytes)
         {
-            let Version::Two { serial } = version else { panic!("it has no MAC of version 1") };
             let mut again = Vec::new();
             codec().encode(&Packet { from, to, body }, serial, &mut again);
             prop_assert_eq!(again, bytes);
@@ -188,14 +177,11 @@ fn other_messages_are_decoded_unchanged() {
 #[test]
 fn messages_of_another_cluster_or_key_are_refused() {
     let bytes = encoded(&heartbeat());
-    let of_version_1 = codec().in_version_1(&bytes);
     let key = ClusterKey::new([9; ClusterKey::BYTES]);
     assert_eq!(Codec::new(1, &key).decode(&bytes), Err(CodecError::Mac));
-    assert_eq!(Codec::new(1, &key).decode(&of_version_1), Err(CodecError::Foreign));
     let other = ClusterKey::new([8; ClusterKey::BYTES]);
     let other = Codec::new(0x0123_4567_89AB_CDEF, &other);
     assert_eq!(other.decode(&bytes), Err(CodecError::Mac));
-    assert_eq!(other.decode(&of_version_1), Err(CodecError::Mac));
 }
 
 #[test]
@@ -215,25 +201,33 @@ fn entries_that_do_not_follow_each_other_are_malformed() {
 }
 
 #[test]
-fn the_encoding_of_a_heartbeat_of_version_1_and_of_a_request_is_fixed() {
-    let envelope = [
+fn a_heartbeat_of_version_1_is_refused_but_names_its_sender() {
+    let message = [
         "524c434d01030000efcdab896745230101000000020000000300000004000000",
         "0500000000000000000000000000000000000000000000002a00000000000000",
         "0000000000000000000000000000000000000000000000000000000000000000",
-    ];
-    let bytes = codec().in_version_1(&encoded(&heartbeat()));
-    assert_eq!(codec().decode(&bytes), Ok(heartbeat()));
-    assert_eq!(hex(&bytes[..96]), envelope.concat());
-    assert_eq!(hex(&bytes[96..]), HEARTBEAT_MAC);
+        "eaa5f7f615d2180609df759265243cfcc5c1e0f529c199ad73808f36e6e5a814",
+    ]
+    .concat();
+    let byte = |at: usize| u8::from_str_radix(&message[2 * at..2 * at + 2], 16).unwrap();
+    let bytes: Vec<_> = (0..ENVELOPE_BYTES).map(byte).collect();
+    assert_eq!(codec().decode(&bytes), Err(CodecError::Mac));
+    assert_eq!(codec().sender_of_version_1(&bytes), Some(FROM.host));
+    assert!(Codec::seems_of_a_member(&bytes), "an empty host must not found a second cluster");
+
+    let other_cluster = Codec::new(1, &ClusterKey::new([9; ClusterKey::BYTES]));
+    assert_eq!(other_cluster.sender_of_version_1(&bytes), None);
+    assert_eq!(codec().sender_of_version_1(&encoded(&heartbeat())), None);
+}
+
+#[test]
+fn the_encoding_of_a_request_for_frames_is_fixed() {
     let fetch = Body::Fetch(Fetch { index: 9, wanted: 0x8000_0000_0000_0001 });
     let bytes = encoded(&Packet { from: FROM, to: Some(TO), body: fetch });
     assert_eq!(bytes[5], 33);
     assert_eq!(hex(&bytes[48..56]), "0900000000000000");
     assert_eq!(hex(&bytes[80..88]), "0100000000000080");
 }
-
-/// Computed by another implementation of HMAC, Python's.
-const HEARTBEAT_MAC: &str = "eaa5f7f615d2180609df759265243cfcc5c1e0f529c199ad73808f36e6e5a814";
 
 fn carried(lines: usize, receivers: &[Receiver]) -> Vec<u8> {
     let (header, payload) = frame(6, 3, FrameKind::Normal, lines);
@@ -291,15 +285,16 @@ proptest! {
         }
         let (codec, mut again) = (codec(), Vec::new());
         codec.sign(&mut bytes);
-        let Ok(Incoming { from, to, version, contents }) = codec.receive(&bytes) else {
+        let Ok(Incoming { from, to, serial, contents }) = codec.receive(&bytes) else {
             return Ok(());
         };
-        let Version::Two { serial } = version else { panic!("it has no MAC of version 1") };
         match contents {
             Contents::Body(body) => codec.encode(&Packet { from, to, body }, serial, &mut again),
             Contents::Carried(carried) => codec.encode_carried(from, &carried, serial, &mut again),
             Contents::Notice(notice) => codec.encode_notice(notice, serial, &mut again),
-            Contents::Report(_) => unreachable!("no change writes its kind"),
+            Contents::Report(_) | Contents::ShortReport => {
+                unreachable!("no change writes its kind")
+            }
         }
         prop_assert_eq!(again, bytes);
     }

@@ -13,6 +13,8 @@ use crate::{
 
 pub(super) const HOSTS: [u32; 3] = [1, 2, 3];
 pub(super) const KEY: [u8; ClusterKey::BYTES] = [7; ClusterKey::BYTES];
+/// The kind of a health report.
+const REPORT: u8 = 42;
 
 /// A message that was sent; `to` is `None` for a multicast.
 #[derive(Clone, Debug)]
@@ -23,10 +25,6 @@ pub(super) struct Sent {
 }
 
 impl Sent {
-    pub(super) fn version(&self) -> u8 {
-        self.bytes[4]
-    }
-
     pub(super) fn kind(&self) -> u8 {
         self.bytes[5]
     }
@@ -48,16 +46,6 @@ impl Transport for Outbox {
 
 pub(super) type Member = Node<CommandLog, Kept>;
 
-/// The version of the messages that a host sends. The network converts them.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Sends {
-    Version2,
-    /// As release 0.1.7 after its start.
-    Version1UntilItReceives,
-    /// As release 0.1.1, which also cannot read version 2.
-    OnlyVersion1,
-}
-
 /// A cluster whose host 1 leads.
 pub(super) struct Cluster {
     /// `None` while a host is down.
@@ -71,7 +59,8 @@ pub(super) struct Cluster {
     pub(super) sent: Vec<Sent>,
     /// A host that the multicast does not reach.
     pub(super) deaf: Option<u32>,
-    pub(super) sends: [Sends; 3],
+    /// A host whose reports lack their last two words, as those of release 0.1.7 do.
+    pub(super) too_old: Option<u32>,
     _logs: TempDir,
 }
 
@@ -95,7 +84,7 @@ impl Cluster {
             now: Moment { monotonic: Nanos::SECOND, wall: Nanos::from_secs(1_772_461_800) },
             sent: Vec::new(),
             deaf: None,
-            sends: [Sends::Version2; 3],
+            too_old: None,
             _logs: logs,
         };
         for (host, disk) in HOSTS.into_iter().zip(disks) {
@@ -153,10 +142,9 @@ impl Cluster {
         let Some(node) = &mut self.nodes[place(host)] else { return };
         let mut out = Outbox::default();
         what(node, self.now, &mut out);
-        let sends = self.sends[place(host)];
         for (to, mut bytes) in out.0 {
-            if sends != Sends::Version2 {
-                bytes = codec().in_version_1(&bytes);
+            if self.too_old == Some(host) && bytes[5] == REPORT {
+                bytes = codec().shortened(&bytes, 16);
             }
             for other in HOSTS.into_iter().filter(|other| *other != host) {
                 if to.map_or(self.deaf != Some(other), |to| to == other) {
@@ -168,10 +156,6 @@ impl Cluster {
     }
 
     pub(super) fn post(&mut self, host: u32, message: &[u8]) {
-        if self.sends[place(host)] == Sends::OnlyVersion1 {
-            return;
-        }
-        self.sends[place(host)] = Sends::Version2;
         self.inboxes[place(host)].push_back(message.to_vec());
     }
 

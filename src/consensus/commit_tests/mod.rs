@@ -1,12 +1,12 @@
-//! Tests the number of messages for a commit, hosts that send version 1, and replayed messages.
+//! Tests the number of messages for a commit, hosts that are too old, and replayed messages.
 
 mod cluster;
 
 use rialto_protocol::types::{ClusterKey, FRAME_PAYLOAD_BYTES_MAX, LINE_BYTES, Nanos};
 
-use self::cluster::{Cluster, HOSTS, KEY, Sends, Sent, codec};
+use self::cluster::{Cluster, HOSTS, KEY, Sent, codec};
 use super::PayloadMode::{Multicast, Unicast};
-use super::{Body, Dropped, FrameLog as _, Mismatch, NodeId, Packet};
+use super::{Body, Dropped, Fitness, FrameLog as _, Mismatch, NodeId, Packet};
 
 const MOMENT: Nanos = Nanos::from_millis(50);
 
@@ -109,66 +109,65 @@ fn a_follower_without_the_multicast_gets_its_own_frames_until_it_passes_a_test()
     assert_eq!(describe(&cluster.commit(1)), THREE);
 }
 
+/// A request to join of `host`, with the envelope of version 1.
+fn join_in_version_1(host: u32) -> Vec<u8> {
+    let join = Packet { from: NodeId::first(host), to: None, body: Body::Join };
+    let mut message = Vec::new();
+    // The cluster's number stands where version 2 has the serial number.
+    codec().encode(&join, 1, &mut message);
+    message[4] = 1;
+    message
+}
+
 #[test]
-fn a_host_that_begins_with_version_1_gets_a_hello_and_is_then_heard() {
+fn version_1_names_a_listed_host_once_but_is_no_reason_to_drop_its_other_messages() {
     let mut cluster = Cluster::new(Unicast);
-    let disk = cluster.stop(3);
-    cluster.start(3, disk);
-    cluster.sends[2] = Sends::Version1UntilItReceives;
-    cluster.act(3, |node, now, out| node.campaign(now, out).unwrap().unwrap());
+    for host in [3, 3, 9] {
+        cluster.post(1, &join_in_version_1(host));
+    }
+    let sent = cluster.record(|cluster| cluster.cycle(1));
+    assert!(sent.is_empty(), "{:?}", describe(&sent));
+    cluster.act(1, |node, now, _| {
+        assert_eq!(node.take_mismatches(), [(3, Mismatch::EarlierRelease)]);
+        assert_eq!(node.earlier_hosts(now.monotonic), 1);
+        assert_eq!(node.dropped(), Dropped { repeated: 0, outdated: 2 });
+        assert_eq!(node.counters().unreadable, 1);
+    });
 
-    let sent = cluster.record(|cluster| cluster.cycle(2));
-    let [hello] = &sent[..] else { panic!("{:?}", describe(&sent)) };
-    assert_eq!((hello.kind(), hello.version(), hello.to), (33, 2, Some(3)));
-    assert_eq!(cluster.node(2).dropped(), Dropped { repeated: 0, outdated: 1 });
-
-    cluster.pass(Nanos::SECOND);
+    // Anyone can forge such a message, so it must not cost the quorum a host.
     cluster.stop(2);
     cluster.commit(1);
-    assert_eq!(cluster.node(1).earlier_hosts(cluster.now.monotonic), 0);
 }
 
 #[test]
-fn a_status_request_of_version_1_is_answered_in_version_2_and_is_no_sign_of_life() {
+fn a_host_with_short_reports_is_named_once_and_refused_until_it_is_upgraded() {
     let mut cluster = Cluster::new(Unicast);
-    cluster.stop(3);
-    cluster.pass(MOMENT);
-    let from = NodeId::first(3);
-    let heard_at = cluster.node(1).last_heard[&from];
-    for to in [None, Some(NodeId::first(1))] {
-        let mut request = Vec::new();
-        codec().encode(&Packet { from, to, body: Body::Survey }, 0, &mut request);
-        cluster.post(1, &codec().in_version_1(&request));
-
-        let sent = cluster.record(|cluster| cluster.cycle(1));
-        let [status] = &sent[..] else { panic!("{:?}", describe(&sent)) };
-        assert_eq!((status.kind(), status.version(), status.to), (41, 2, Some(3)));
+    cluster.too_old = Some(3);
+    for host in HOSTS {
+        // Only nodes that know their health ask for reports, and send them.
+        cluster.act(host, |node, _, _| node.set_health(Fitness::default(), [0; 32]));
     }
-    assert_eq!(cluster.node(1).last_heard[&from], heard_at);
-    assert_eq!(cluster.node(1).dropped(), Dropped::default());
-}
-
-#[test]
-fn a_host_that_never_answers_in_version_2_is_refused_once_until_it_is_upgraded() {
-    let mut cluster = Cluster::new(Unicast);
-    cluster.sends[2] = Sends::OnlyVersion1;
-    cluster.commit(1);
-    let sent = cluster.record(|cluster| cluster.pass(Nanos::from_secs(3)));
-    assert!(sent.iter().all(|message| message.from == 3 || message.version() == 2));
+    cluster.pass(Nanos::SECOND);
     for host in [1, 2] {
         cluster.act(host, |node, now, _| {
             assert_eq!(node.take_mismatches(), [(3, Mismatch::EarlierRelease)]);
             assert_eq!(node.earlier_hosts(now.monotonic), 1);
         });
     }
-    assert!(cluster.node(3).committed() < cluster.node(1).committed());
 
-    let disk = cluster.stop(3);
-    cluster.sends[2] = Sends::Version2;
-    cluster.start(3, disk);
-    cluster.pass(Nanos::from_millis(500));
-    assert_eq!(cluster.node(3).committed(), cluster.node(1).committed());
+    // Its acknowledgement does not count.
+    let disk = cluster.stop(2);
+    let before = cluster.node(1).committed();
+    cluster.propose(1);
+    cluster.settle();
+    assert_eq!(cluster.node(1).committed(), before);
+    cluster.start(2, disk);
+
+    cluster.too_old = None;
+    cluster.pass(Nanos::from_millis(3_500));
     assert_eq!(cluster.node(1).earlier_hosts(cluster.now.monotonic), 0);
+    cluster.stop(2);
+    cluster.commit(1);
 }
 
 /// A container's CPU quota stops a node at the same moment of every 100 ms.
@@ -193,8 +192,6 @@ fn a_host_that_stands_still_in_step_with_its_election_timeout_still_asks_to_join
 #[test]
 fn forged_repeated_and_old_messages_are_dropped_and_counted() {
     let mut cluster = Cluster::new(Unicast);
-    let is_for_two = |message: &&Sent| message.to == Some(2);
-    let vote = codec().in_version_1(&cluster.sent.iter().find(is_for_two).unwrap().bytes);
     let frame = cluster.commit(1).remove(0).bytes;
     let counts_after = |cluster: &mut Cluster, message: &[u8]| {
         cluster.post(2, message);
@@ -207,7 +204,7 @@ fn forged_repeated_and_old_messages_are_dropped_and_counted() {
     forged[8] ^= 0x80;
     assert_eq!(counts_after(&mut cluster, &forged), (1, 0, 0));
     assert_eq!(counts_after(&mut cluster, &frame), (1, 1, 0));
-    assert_eq!(counts_after(&mut cluster, &vote), (1, 1, 1));
+    assert_eq!(counts_after(&mut cluster, &join_in_version_1(1)), (1, 1, 1));
 
     // A restart moves the leader's serial numbers far ahead.
     let disk = cluster.stop(1);

@@ -119,7 +119,7 @@ pub(crate) struct Report {
     pub(crate) pause: Nanos,
     pub(crate) settings: SettingHashes,
     pub(crate) history: History,
-    /// The sender's time of day; 0 from a release that does not tell it.
+    /// The sender's time of day.
     pub(crate) clock: Nanos,
     /// The time that an operator has last confirmed on its host.
     pub(crate) confirmed: Nanos,
@@ -132,7 +132,7 @@ pub(crate) struct Report {
     pub(crate) reception: Reception,
 }
 
-/// What a node reports about the reception of payloads. Release 0.1.7 reports zeroes.
+/// What a node reports about the reception of payloads.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Reception {
     /// From a leader: the [`host_bit`]s of the hosts that have lost its multicast.

@@ -29,8 +29,8 @@ pub enum Mismatch {
     /// Their committed frames differ, or cannot be compared across a loss of history.
     #[error("has another history: one of the two logs was restored or begun anew")]
     OtherHistory = 2,
-    /// The other node sends only version 1 of the messages, as releases up to 0.1.1 do.
-    #[error("does not answer in version 2 of the messages between hosts")]
+    /// The other node runs a release that is too old to share a cluster with this one.
+    #[error("runs a release before 0.2.0")]
     EarlierRelease = 3,
 }
 

@@ -510,13 +510,13 @@ impl<L: FrameLog, C: Control> Node<L, C> {
         &self.counters
     }
 
-    /// Authentic messages that were dropped as replays.
+    /// Messages that were dropped as possible replays.
     #[must_use]
     pub const fn dropped(&self) -> Dropped {
         self.channels.dropped
     }
 
-    /// Number of hosts that are refused because they send only version 1 of the messages.
+    /// Number of hosts that are refused because they run a release before 0.2.0.
     #[must_use]
     pub fn earlier_hosts(&self, now: Nanos) -> usize {
         self.channels.earlier_hosts(now)

@@ -11,7 +11,7 @@ use super::has_entry;
 use super::sending::NOTICE;
 use crate::codec::channel::Admission;
 use crate::codec::{Body, Contents, Fetch, Incoming, copy_to_lines, header_of};
-use crate::{Control, FrameLog, Moment, Node, NodeFailure, NodeId, Transport};
+use crate::{Control, FrameLog, Moment, Node, NodeFailure, NodeId, Settings, Transport};
 
 /// The reason to pass held entries to Raft.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -55,7 +55,7 @@ impl<L: FrameLog, C: Control> Node<L, C> {
         self.has_new_messages = true;
         self.codec.refresh_keys(&self.settings.key);
         let Ok(incoming) = self.codec.receive(message) else {
-            self.counters.unreadable += 1;
+            self.drop_unreadable(now, message);
             return Ok(());
         };
         if !self.admit(now, &incoming, transport)? {
@@ -71,6 +71,21 @@ impl<L: FrameLog, C: Control> Node<L, C> {
         self.dispatch(now, incoming, transport)
     }
 
+    /// Counts a message that cannot be decoded, and names its sender if that is too old.
+    #[cold]
+    fn drop_unreadable(&mut self, now: Moment, message: &[u8]) {
+        // The sender is not authenticated, so only a listed host gets a channel.
+        let Settings { voters, learners, .. } = &self.settings;
+        let is_listed = |host: &u32| voters.contains(host) || learners.contains(host);
+        let Some(host) = self.codec.sender_of_version_1(message).filter(is_listed) else {
+            self.counters.unreadable += 1;
+            return;
+        };
+        if self.channels.drop_version_1(now.monotonic, host) {
+            self.histories.note_earlier_release(host);
+        }
+    }
+
     /// Whether an authentic message is for this node, of no incarnation that a committed change has
     /// replaced, and no replay.
     fn admit(
@@ -79,7 +94,7 @@ impl<L: FrameLog, C: Control> Node<L, C> {
         incoming: &Incoming<'_>,
         transport: &mut impl Transport,
     ) -> Result<bool, NodeFailure> {
-        let Incoming { from, to, version, ref contents } = *incoming;
+        let Incoming { from, to, serial, ref contents } = *incoming;
         if from.host == self.settings.id.host {
             return Ok(false);
         }
@@ -89,14 +104,14 @@ impl<L: FrameLog, C: Control> Node<L, C> {
             return Ok(false);
         }
 
-        let admission = self.channels.admit(now.monotonic, from.host, version, contents);
+        let admission = self.channels.admit(now.monotonic, from.host, serial, contents);
         match admission {
             Admission::Fresh if incoming.is_of_running_node() => self.note_alive(now, from),
             Admission::Hello(hello) => self.send(from, Body::Fetch(hello), transport),
             Admission::Refuse => self.histories.note_earlier_release(from.host),
-            Admission::Fresh | Admission::AnswerOnly | Admission::Drop => {}
+            Admission::Fresh | Admission::Drop => {}
         }
-        Ok(matches!(admission, Admission::Fresh | Admission::AnswerOnly))
+        Ok(admission == Admission::Fresh)
     }
 
     /// Passes an admitted message to its handler.
@@ -240,6 +255,8 @@ impl<L: FrameLog, C: Control> Node<L, C> {
     ) -> Result<(), NodeFailure> {
         match contents {
             Contents::Report(report) => self.note_report(now, from, &report, transport),
+            // `admit` drops these.
+            Contents::ShortReport => {}
             Contents::Notice(heartbeat) => {
                 self.handle_raft_message(now, Message { context: NOTICE.into(), ..heartbeat })?;
             }

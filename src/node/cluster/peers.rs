@@ -266,8 +266,8 @@ fn log_mismatches(node: &mut Node<impl FrameLog, impl Control>) {
     for (host, why) in node.take_mismatches() {
         let remedy = match why {
             Mismatch::EarlierRelease => {
-                "upgrade that host to release 0.1.7 first, and then to this one; if it runs \
-                 either, it does not receive this host's messages"
+                "install release 0.2.0 on this host, upgrade all other hosts to 0.2.0, and only \
+                 then to this release; or stop all hosts, and upgrade them together"
             }
             Mismatch::OtherExchange | Mismatch::OtherHistory => {
                 "both logs are kept; stop the hosts whose log you give up, empty them, and let \

@@ -342,7 +342,7 @@ fn over_udp(config: &Config, hosts: &UdpConfig) -> Result<Box<dyn PeerTransport>
 }
 
 /// Restricts a transport to unicast if clients could join its group. It goes on receiving the
-/// group, to which a leader of an earlier release still sends.
+/// group, to which a leader with other interfaces may still send.
 fn guarded<T: PeerTransport + 'static>(
     config: &Config,
     link: T,

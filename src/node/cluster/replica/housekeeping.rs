@@ -49,9 +49,9 @@ counter_set! {
         stale_incarnation,
         /// Authentic messages that had been received before.
         repeated,
-        /// Authentic messages of version 1, or too old to tell whether they were received before.
+        /// Messages of version 1, or too old to tell whether they were received before.
         outdated,
-        /// Hosts that are refused because they send only messages of version 1.
+        /// Hosts that are refused because they run a release before 0.2.0.
         earlier_hosts,
         /// Requests for lost frames.
         fetches,
