@@ -359,7 +359,7 @@ pub(super) fn order_thread(node: u32) -> Result<u32, Failure> {
 }
 
 /// The node's use of the machine until the schedule ends, with the CPU time of its order thread and
-/// of the others. It asks the kernel, and not the node's counters, which earlier releases lack.
+/// of the others. The figures are the kernel's.
 fn account(node: u32, schedule: &Schedule) -> Result<(Value, [u64; 2]), Failure> {
     let order_thread = order_thread(node)?;
     let cpu = || cpu_ns(node).map_err(failure);

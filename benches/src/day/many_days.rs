@@ -193,10 +193,7 @@ impl<'a> Life<'a> {
 
     fn backup(&self) -> Result<f64, Failure> {
         let backup = self.subscribed.venue.path("backup");
-        let words = ["backup", &backup, "--days", &self.subscribed.copies];
-        // An earlier release has no such option.
-        let time =
-            self.rialto(&words[..if self.bench.venue.programs.is_some() { 2 } else { 4 }])?;
+        let time = self.rialto(&["backup", &backup, "--days", &self.subscribed.copies])?;
         fs::remove_dir_all(backup)?;
         Ok(time)
     }
@@ -247,8 +244,7 @@ fn queries(options: &VenueOptions, lives: &mut [Life<'_>]) -> Result<(), Failure
         report(&format!("{words} --from DATE --to DATE --format=csv"))?;
     }
     report("reconcile --date DATE --logs LOGS --archive ARCHIVE")?;
-    let archive = if options.programs.is_some() { "" } else { " --archive ARCHIVE" };
-    report(&format!("regulators --date DATE --out OUT{archive}"))?;
+    report("regulators --date DATE --out OUT --archive ARCHIVE")?;
     for (name, path) in [
         ("orders", "/v1/orders?SPAN"),
         ("executions", "/v1/execution?SPAN"),

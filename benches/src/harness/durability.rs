@@ -16,8 +16,7 @@ pub(crate) enum Durability {
 }
 
 impl Durability {
-    /// The key of `node.toml`. Benches always write it, because they also run earlier releases,
-    /// which have another default.
+    /// The key of `node.toml`.
     pub(crate) fn setting(self) -> String {
         format!("logs.durability = '{self}'")
     }

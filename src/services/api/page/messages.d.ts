@@ -244,8 +244,7 @@ export type ClusterNode = {
   host: number;
   role: 'leader' | 'follower' | 'learner';
   term: number;
-  /** Null for a lone node of an earlier release. */
-  committed: number | null;
+  committed: number;
   /** Replication lag behind the leader, in frames. */
   behind: number;
 };

@@ -26,8 +26,8 @@ use super::network::SimTransport;
 use super::world::{IMAGE_FRAMES, World};
 
 const RING_LINES: usize = 1_024;
-/// The newest version of the rules that the last release knows.
-const EARLIER_VERSION: u32 = 7;
+/// The newest version of the rules that a node knows before an upgrade that brings new rules.
+const EARLIER_VERSION: u32 = VERSION_MAX - 1;
 
 impl World {
     /// Starts a node from its disk.

@@ -104,7 +104,7 @@ export class Stream {
   #isSignOfLife(message) {
     if (message.type === 'snapshot' && this.#model.link === 'stale') return false;
     if (message.channel !== 'stats' || !message.cluster) return true;
-    const committed = Math.max(...message.cluster.nodes.map((node) => node.committed ?? NaN));
+    const committed = Math.max(...message.cluster.nodes.map((node) => node.committed));
     const isNews = committed !== this.#committed;
     this.#committed = committed;
     return isNews;

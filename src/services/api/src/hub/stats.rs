@@ -201,8 +201,7 @@ fn cluster(values: &Values, node: u64) -> Value {
     let voters = values.get("replica.voters");
     if voters == 0 {
         let term = values.get("sequencer.term");
-        // A node of release 0.1.7 lacks this counter.
-        let committed = values.0.get("sequencer.applied_index").copied();
+        let committed = values.get("sequencer.applied_index");
         return json!({ "quorum": 1, "nodes": [leader(node, term, committed)] });
     }
     let term = values.get("replica.term");
@@ -222,7 +221,7 @@ fn cluster(values: &Values, node: u64) -> Value {
         "behind": leader_committed.saturating_sub(committed),
     })];
     if let Role::Follower { leader: Some(host) } = own {
-        nodes.insert(0, leader(host.into(), term, Some(leader_committed)));
+        nodes.insert(0, leader(host.into(), term, leader_committed));
     }
     let has =
         |set: &str, host: u64| values.get(&format!("replica.{set}_hosts")) >> (host - 1) & 1 == 1;
@@ -233,7 +232,7 @@ fn cluster(values: &Values, node: u64) -> Value {
     json!({ "quorum": voters / 2 + 1, "nodes": nodes, "members": members.collect::<Value>() })
 }
 
-fn leader(host: u64, term: u64, committed: Option<u64>) -> Value {
+fn leader(host: u64, term: u64, committed: u64) -> Value {
     json!({
         "host": host,
         "role": "leader",

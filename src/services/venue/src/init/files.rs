@@ -99,7 +99,7 @@ pub(super) fn node(args: &Args, market: &MarketFile) -> Result<String, Failure> 
         );
         args.write_transport(&mut text)?;
     }
-    // The key is always written, so that hosts of all releases read the same durability.
+    // The key is always written, so that the file shows what a confirmation promises.
     let durability = args.durability.as_deref().unwrap_or("disk");
     writeln!(text, "\n[logs]\ndurability = \"{durability}\"")?;
     let allow = Array::from_iter(allowed(args)?);

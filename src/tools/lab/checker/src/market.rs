@@ -209,8 +209,8 @@ pub(crate) fn settings(arguments: &Arguments) -> String {
     )
 }
 
-/// The durability, which is always named because earlier releases have another default. A run in
-/// the machine's directory must not depend on how full that disk is.
+/// The durability, and the limits of the disk: a run in the machine's directory must not depend on
+/// how full that is.
 pub(crate) fn log_settings(arguments: &Arguments) -> String {
     let durability = if arguments.durability == Durability::Disk { "disk" } else { "memory" };
     let limits = match arguments.storage() {

@@ -184,15 +184,12 @@ impl Run {
                 venue.hosts.install(host, released);
             }
         }
+        // The API's firm has a drop copy, which must see the API's orders.
         let mut init = format!(
             "init --market market.toml --hosts {MEMBERS} --address {SERVICE} \
-             --api-firm {} --settings settings.toml",
+             --api-firm {} --unsafe-api-firm --settings settings.toml",
             REST.firm
         );
-        // The drop copy must see the API's orders. Earlier releases do not know the option.
-        if venue.hosts.site_of(1).rialto(1, "init --help")?.contains("--unsafe-api-firm") {
-            init += " --unsafe-api-firm";
-        }
         if arguments.dpdk_aeron {
             add_cards()?;
             let card = "net_af_packet0,iface=card";

@@ -178,7 +178,7 @@ impl VenuePlan {
     }
 
     /// As [`VenuePlan::program`], for an earlier release. It also runs all commands until the
-    /// upgrade, because it cannot read the files that today's `init` writes.
+    /// upgrade, because it may not read the files that today's `init` writes.
     #[must_use]
     pub fn release(self, rialto: PathBuf) -> Self {
         Self { is_released: true, ..self.program(rialto) }

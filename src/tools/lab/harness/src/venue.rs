@@ -151,14 +151,7 @@ impl Venue {
             let hosts: Vec<_> = (1..=plan.hosts).map(|host| self.ip(host).to_string()).collect();
             init.args([&self.ip(SERVICE).to_string(), "--hosts", &hosts.join(",")]);
         }
-        init.args(plan.api_firm_arguments());
-        // Earlier releases accept a shared firm without this option, and do not know it.
-        let option = "--unsafe-api-firm";
-        if plan.program.is_none()
-            || output(&mut self.command(1, &["init", "--help"]))?.contains(option)
-        {
-            init.arg(option);
-        }
+        init.args(plan.api_firm_arguments()).arg("--unsafe-api-firm");
         output(init.args(&plan.init_arguments).current_dir(&self.folder))?;
         // The secrets must outlive host 1.
         fs::copy(self.directory(1).join("secrets.txt"), self.secrets())?;
