@@ -124,18 +124,24 @@ impl Place {
             |folder: &&PathBuf| fs::read_dir(folder).is_ok_and(|mut d| d.next().is_some());
         let file = files.iter().find(|file| file.symlink_metadata().is_ok());
         let Some(found) = file.or_else(|| folders.iter().find(is_used)) else { return Ok(()) };
-        Err(io::Error::new(
-            io::ErrorKind::AlreadyExists,
+        let (found, file, data) = (found.display(), config.display(), data.display());
+        // The node's file is written last.
+        let text = if config.symlink_metadata().is_ok() {
             format!(
-                "{} exists: this host is set up already, and nothing was changed. Start it with \
-                 `{}`. To give its exchange up, stop it and move {}, {HOST_FILE} and the contents \
-                 of {} away",
-                found.display(),
+                "{found} exists: this host is set up already, and nothing was changed. Start it \
+                 with `{}`. To give its exchange up, stop it and move {file}, {HOST_FILE} and the \
+                 contents of {data} away",
                 self.start_command(),
-                config.display(),
-                data.display(),
-            ),
-        ))
+            )
+        } else {
+            format!(
+                "{found} exists, but {file} does not, and nothing was changed. If an `init`, \
+                 `join` or `restore` was interrupted here, move any {HOST_FILE} and the contents \
+                 of {data} away, and run the command again; a `join` may then need a new token. \
+                 If a node has run here, those files have its orders: put {file} back instead"
+            )
+        };
+        Err(io::Error::new(io::ErrorKind::AlreadyExists, text))
     }
 
     /// Checks the files of host `id` against this machine. Writes nothing.
@@ -313,8 +319,9 @@ impl Plan {
             crate::market::set_base(&self.config, &market, &parsed.outline())?;
         }
         write_new(&host_file, &self.host.text(), 0o640)?;
-        // Last, because the service starts only if this file exists.
-        write_new(&self.place.config(), &self.node_toml, 0o640)?;
+        // Last and in one step, because the host counts as set up once this file exists.
+        let node_file = self.place.config();
+        replace(&node_file, 0o640, self.node_toml.as_bytes()).map_err(named(&node_file))?;
         (undo.is_done, written.is_done) = (true, true);
         Ok(self.config)
     }
@@ -424,5 +431,20 @@ mod tests {
         };
         plan.install("", open).unwrap();
         assert_eq!(fs::read_to_string(data.join("node.toml")).unwrap(), file);
+    }
+
+    #[test]
+    fn a_host_without_its_node_file_is_not_told_to_start() {
+        let folder = tempfile::tempdir_in("/var/tmp").unwrap();
+        let place = Place::within(folder.path());
+        let write_key = |config: &Config| fs::write(&config.control().cluster_key_file, "key");
+        place.plan(1, "[venue]", None).unwrap().install("", write_key).unwrap();
+        assert!(place.check_empty().unwrap_err().to_string().contains("Start it"));
+        // A power cut came before the last file, or before the last two.
+        for file in ["node.toml", HOST_FILE] {
+            fs::remove_file(folder.path().join(file)).unwrap();
+            let error = place.check_empty().unwrap_err().to_string();
+            assert!(error.contains("was interrupted") && !error.contains("Start it"), "{error}");
+        }
     }
 }

@@ -69,7 +69,8 @@ impl Backup<'_> {
         let mut places = folders.into_iter().chain(archive).chain(databases);
         if let Some(path) = places.find(|path| path.exists() && !is_empty(path)) {
             let what = "has data already, and a restore replaces nothing: move this host's data \
-                        away first, or continue with its log by `rialto restore --from-log`";
+                        away first. Unless an interrupted restore has left it, you can instead \
+                        continue with its log by `rialto restore --from-log`";
             return Err(format!("{} {what}", path.display()).into());
         }
         let key_file = &config.control().cluster_key_file;
