@@ -12,6 +12,7 @@ use std::time::Duration;
 
 use rialto_config::Config;
 use rialto_config::venue::{Program, Venue};
+use rialto_protocol::types::stored;
 use serde::{Deserialize, Serialize};
 
 use crate::ControlPlane;
@@ -31,12 +32,16 @@ pub struct Verified {
     /// The session id of the newest day.
     pub last_day: String,
     /// The number of days.
+    #[serde(deserialize_with = "stored::number")]
     pub days: usize,
     /// From this event on they have the logs, without a gap.
+    #[serde(deserialize_with = "stored::number")]
     pub first_event: u64,
     /// The last event of the newest day that has its closing file.
+    #[serde(deserialize_with = "stored::number")]
     pub closed_event: u64,
     /// The last event of the newest day.
+    #[serde(deserialize_with = "stored::number")]
     pub last_event: u64,
     /// The chain hash after it.
     pub hash: String,
@@ -176,6 +181,30 @@ impl State {
                 "the place of the copies is a URL, but only a directory can take them",
                 "mount that storage, and name its directory in archive.copies and --days",
             ),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_proposal_with_a_number_out_of_range_is_dropped() {
+        let directory = tempfile::tempdir().unwrap();
+        let path = directory.path().join("verified");
+        let take = |verified: &Verified| {
+            fs::write(&path, serde_json::to_vec(&(Some(1), verified)).unwrap()).unwrap();
+            take_proposal(&path)
+        };
+        assert!(take(&Verified::default()).is_some());
+        for forged in [
+            Verified { days: usize::MAX, ..Verified::default() },
+            Verified { first_event: u64::MAX, ..Verified::default() },
+            Verified { closed_event: u64::MAX, ..Verified::default() },
+            Verified { last_event: u64::MAX, ..Verified::default() },
+        ] {
+            assert_eq!(take(&forged), None);
         }
     }
 }

@@ -231,8 +231,11 @@ impl Reader {
     /// Returns whether it has moved. Reads no earlier frame, and leaves a hint for later lookups.
     #[doc(hidden)]
     pub fn resume(&mut self, end: Position, hash: u64) -> bool {
+        if !end.is_possible() {
+            return false;
+        }
         let start = self.log.next_start(end);
-        if !end.0.is_multiple_of(LINE_BYTES as u64) || start >= self.committed() {
+        if start >= self.committed() {
             return false;
         }
         let Ok(segment) = hold(&self.log, &mut self.following, start, Pages::Old) else {

@@ -5,6 +5,7 @@ use std::io::{self, ErrorKind};
 use std::net::SocketAddrV4;
 
 use rialto_config::Config;
+use rialto_protocol::types::stored;
 use serde::{Deserialize, Serialize};
 
 use crate::error::Refusal;
@@ -18,6 +19,7 @@ const HOSTS_MAX: usize = 16;
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Hosts {
     /// The list with the highest version is valid; 0 = the list of `[cluster]`.
+    #[serde(deserialize_with = "stored::number")]
     pub(crate) version: u64,
     members: Vec<Host>,
     #[serde(default)]
@@ -165,5 +167,12 @@ mod tests {
                 prop_assert!(alike.count() == 1 && host > 0 && !address.ip().is_unspecified());
             }
         }
+    }
+
+    #[test]
+    fn a_version_that_cannot_be_raised_is_refused() {
+        let forged = Hosts { version: u64::MAX / 2, ..Hosts::default() };
+        let error = rialto_text::toml::parse::<Hosts>(&forged.text()).unwrap_err().to_string();
+        assert!(error.contains("out of range"), "{error}");
     }
 }

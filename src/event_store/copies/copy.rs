@@ -6,7 +6,7 @@ use std::io::{self, BufReader, Read};
 use std::os::unix::fs::FileExt as _;
 use std::path::{Path, PathBuf};
 
-use rialto_protocol::types::{FrameChain, Position};
+use rialto_protocol::types::{FrameChain, Position, stored};
 use rialto_runtime::sys::file::{allocate, create_directory, sync_directory};
 use rialto_runtime::sys::log_memory::segment_path;
 use rialto_runtime::sys::sectors::{self, BLOCK_BYTES};
@@ -23,8 +23,10 @@ use crate::{FrameCheck, LogKind, Reader, StoreError};
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LogRange {
     /// The chain at the beginning of the range.
+    #[serde(deserialize_with = "stored::chain")]
     pub beginning: FrameChain,
     /// The end of the range.
+    #[serde(deserialize_with = "stored::position")]
     pub end: Position,
 }
 

@@ -10,7 +10,7 @@ use std::fs;
 use std::io::{self, BufRead as _, ErrorKind};
 use std::path::{Path, PathBuf};
 
-use rialto_protocol::types::Date;
+use rialto_protocol::types::{Date, stored};
 use rialto_text::hex;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
@@ -46,13 +46,15 @@ pub struct Summary {
 #[derive(Debug, Deserialize)]
 pub struct Part {
     /// Zero in the reporter's file.
-    #[serde(default)]
+    #[serde(default, deserialize_with = "stored::number")]
     pub first_sequence: u64,
+    #[serde(deserialize_with = "stored::number")]
     pub last_sequence: u64,
     /// Position of the frame with the first record; zero in the reporter's file.
-    #[serde(default)]
+    #[serde(default, deserialize_with = "stored::number")]
     pub first_frame: u64,
     /// Position of the frame with the last record.
+    #[serde(deserialize_with = "stored::number")]
     pub sealed_below: u64,
     /// The chain hash after that frame.
     pub hash_after: String,
@@ -62,8 +64,9 @@ pub struct Part {
 #[derive(Debug, Deserialize)]
 pub struct Entry {
     pub name: String,
+    #[serde(deserialize_with = "stored::number")]
     pub rows: u64,
-    #[serde(default)]
+    #[serde(default, deserialize_with = "stored::number")]
     pub bytes: u64,
     #[serde(default)]
     pub sha256: String,
@@ -241,4 +244,35 @@ pub fn reported_text(events: (u64, Passed), commands: (u64, Passed)) -> String {
         })
     };
     json!({ "events": part(events), "commands": part(commands) }).to_string()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_number_out_of_range_is_refused_although_the_hash_is_valid() {
+        let read = |place: &str, number: u64| {
+            let part = json!({
+                "first_sequence": 1, "last_sequence": 9, "first_frame": 64, "sealed_below": 640,
+                "hash_after": "",
+            });
+            let files = json!([{ "name": "orders", "rows": 1, "bytes": 1 }]);
+            let mut manifest = json!({ "events": part, "commands": part, "files": files });
+            *manifest.pointer_mut(place).unwrap() = number.into();
+            let file = seal(&manifest);
+            Sealed::<Summary>::parse(&file).and_then(|sealed| sealed.checked(&file))
+        };
+        for place in [
+            "/events/first_sequence",
+            "/events/last_sequence",
+            "/commands/first_frame",
+            "/commands/sealed_below",
+            "/files/0/rows",
+            "/files/0/bytes",
+        ] {
+            read(place, 0).unwrap();
+            assert!(read(place, u64::MAX).unwrap_err().contains("out of range"), "{place}");
+        }
+    }
 }

@@ -75,7 +75,8 @@ impl<R: Read> FrameStream<R> {
 
     /// Reads a frame. Returns false at the end.
     fn read(&mut self) -> Result<bool, WalkError> {
-        let sequence = self.header.first_sequence + u64::from(self.header.count);
+        // After an error the header is not a checked one.
+        let sequence = self.header.first_sequence.saturating_add(self.header.count.into());
         let path = &self.path;
         let damaged = |what: String| WalkError::Damaged { path: path.clone(), sequence, what };
         let failed = |error: io::Error| damaged(error.to_string());
@@ -187,6 +188,16 @@ mod tests {
             let mut changed = bytes.clone();
             changed[at] ^= 4;
             walked(&changed).unwrap_err();
+        }
+    }
+
+    #[test]
+    fn numbers_out_of_range_are_errors_also_for_a_reader_that_goes_on() {
+        let block = |lines: u64| [&columns::MARK[..], &lines.to_le_bytes()].concat();
+        for bytes in [vec![0; 128], vec![0xFF; 128], block(0), block(u64::MAX)] {
+            let mut stream = FrameStream::new(Path::new("copy"), bytes.as_slice());
+            stream.next_frame().unwrap_err();
+            assert!(!matches!(stream.next_frame(), Ok(Some(_))));
         }
     }
 }

@@ -66,6 +66,21 @@ fn split_entry<'a>(entries: &mut &'a [Line]) -> Option<LogRecord<'a>> {
     Some(LogRecord { header, sequence, position: Position(position), lines })
 }
 
+/// Whether each entry is an event within its frame, and each frame starts in `segment`.
+fn are_possible(mut entries: &[Line], segment: &Range<Position>) -> bool {
+    while let Some(LogRecord { header, sequence, position, .. }) = split_entry(&mut entries) {
+        if header.check().is_err() || !segment.contains(&header.start) {
+            return false;
+        }
+        let sequences = header.first_sequence..header.first_sequence + u64::from(header.count);
+        let positions = header.start..header.start.plus(header.frame_bytes());
+        if !sequences.contains(&sequence) || !positions.contains(&position) {
+            return false;
+        }
+    }
+    entries.is_empty()
+}
+
 impl<'a> Frame<'a> {
     /// The records of an event frame, without the kinds that orders and cancels cause.
     #[doc(hidden)]
@@ -239,9 +254,11 @@ impl Reader {
     fn digest(&mut self, at: Position) -> Option<(Vec<Line>, FrameHeader)> {
         let bytes = fs::read(self.digest_path(at)).ok()?;
         let mut lines: Vec<_> = bytes.as_chunks().0.iter().copied().map(Line).collect();
-        let next = self.segment_start(at).plus(self.segment_bytes() + SEGMENT_HEADER_BYTES);
-        let next = *self.frame_containing(next).ok()?.header;
-        (lines.pop()? == seal(&lines, &next)).then_some((lines, next))
+        let start = self.segment_start(at);
+        let segment = start..start.plus(self.segment_bytes());
+        let next = *self.frame_containing(segment.end.plus(SEGMENT_HEADER_BYTES)).ok()?.header;
+        let is_sealed = lines.pop()? == seal(&lines, &next);
+        (is_sealed && are_possible(&lines, &segment)).then_some((lines, next))
     }
 }
 
@@ -431,5 +448,34 @@ mod tests {
         fs::write(own.path().join(name(2)), bytes).unwrap();
         assert_eq!(used(), [false, true, false, false]);
         finds(&log, &days);
+    }
+
+    #[test]
+    fn a_digest_with_a_number_out_of_range_is_ignored_although_its_checksum_is_valid() {
+        let directory = tempfile::tempdir().unwrap();
+        let (log, days) = write(directory.path(), 20);
+        let (entries, next) = log.reader().digest(Position::FIRST).unwrap();
+        // The first entry's frame header, sequence and position.
+        for word in 0..10 {
+            for number in [0, u64::MAX] {
+                let mut forged = entries.clone();
+                forged[word / 8].0[word % 8 * 8..][..8].copy_from_slice(&number.to_le_bytes());
+                forged.push(seal(&forged, &next));
+                fs::write(directory.path().join("00000000.digest"), forged.as_bytes()).unwrap();
+                finds(&log, &days);
+            }
+        }
+    }
+
+    #[test]
+    fn a_stored_position_out_of_range_is_not_found_in_the_log() {
+        let directory = tempfile::tempdir().unwrap();
+        let (log, _) = write(directory.path(), 20);
+        for number in [0, u64::MAX - 63, u64::MAX] {
+            assert!(!log.reader().resume(Position(number), 1));
+            let cursor = crate::Cursor { frame: Position(number), sequence: number, hash: 1 };
+            let place = cursor.find_as_of(Nanos(number), &log.reader()).unwrap();
+            assert!(!matches!(place, crate::Place::Found(_)), "{number}");
+        }
     }
 }

@@ -233,7 +233,9 @@ impl Snapshots {
     pub fn load(path: &Path) -> Result<(SnapshotMark, Vec<u8>), SnapshotFileError> {
         let (file, header) = Header::read(path)?;
         let bytes = header.content_len();
-        let (mut hash, mut content) = (XxHash3_64::new(), Vec::with_capacity(bytes));
+        let (mut hash, mut content) = (XxHash3_64::new(), Vec::new());
+        // A sparse file can be longer than any memory.
+        content.try_reserve_exact(bytes).map_err(|error| io_error("read", path)(error.into()))?;
         while content.len() < bytes {
             let before = content.len();
             let part = PART_BYTES.min(bytes - before);
@@ -347,6 +349,9 @@ impl Header {
         }
         if header.crc != header.own_crc() || header.content_bytes > CONTENT_BYTES_MAX {
             return Err(damaged("its header is damaged"));
+        }
+        if !header.mark().commands.is_possible() || !header.events_end.is_possible() {
+            return Err(damaged("a number in its header is out of range"));
         }
         if header.content_bytes != length - HEADER_BYTES as u64 {
             return Err(damaged("its length is wrong"));
@@ -488,5 +493,29 @@ mod tests {
         let error = snapshots.store(&mark(20), b"content").unwrap_err();
         assert!(error.to_string().contains("No space left on device"), "{error}");
         assert_eq!(snapshots.newest_first().unwrap(), [path]);
+    }
+
+    #[test]
+    fn a_number_out_of_range_is_damage_although_the_checksum_is_valid() {
+        let scratch = scratch();
+        let path = scratch.path().join("forged.snapshot");
+        let sound = || Header::of(&mark(9), b"content");
+        for mut forged in [
+            Header { segment_bytes: 0, ..sound() },
+            Header { segment_bytes: u64::MAX, ..sound() },
+            Header { end: Position(u64::MAX - 63), ..sound() },
+            Header { next_sequence: 0, ..sound() },
+            Header { next_sequence: u64::MAX, ..sound() },
+            Header { index: u64::MAX, ..sound() },
+            Header { time: Nanos::MAX, ..sound() },
+            Header { term: u32::MAX, ..sound() },
+            Header { content_bytes: u64::MAX, ..sound() },
+            Header { events_end: Position(u64::MAX - 63), ..sound() },
+        ] {
+            forged.crc = forged.own_crc();
+            fs::write(&path, [forged.as_bytes(), b"content"].concat()).unwrap();
+            let read = Snapshots::mark(&path);
+            assert!(matches!(read, Err(SnapshotFileError::Damaged { .. })), "{read:?}");
+        }
     }
 }

@@ -222,6 +222,38 @@ fn a_file_without_closes_gives_its_last_trade() {
 }
 
 #[test]
+fn no_number_in_a_file_of_candles_causes_a_panic_although_its_checksum_is_valid() {
+    let (mut log, candles) = (Log::new(), tempfile::tempdir().unwrap());
+    log.day(20_261_122, 270);
+    log.closes(candles.path());
+    let whole = std::fs::read(candles.path().join("2611220001.candles")).unwrap();
+    log.retire_first_segment();
+    // The candles of a second session on that date are joined with the forged ones.
+    log.day(20_261_122, 280);
+    let path = candles.path().join("2611220000.candles");
+    // The first 160 bytes of each page have all kinds of its numbers.
+    let pages = (0..whole.len()).step_by(4_096);
+    let places = pages.flat_map(|page| (page + 4..page + 160).step_by(4));
+    for (place, byte) in places.flat_map(|place| [(place, 0), (place, 0xFF)]) {
+        let mut forged = whole.clone();
+        forged[place..place + 8].fill(byte);
+        let (crc, page) = forged[place / 4_096 * 4_096..][..4_096].split_at_mut(4);
+        crc.copy_from_slice(&crc32c::crc32c(page).to_le_bytes());
+        std::fs::write(&path, forged).unwrap();
+        let settings =
+            TradeSettings { directory: Some(candles.path().into()), ..Default::default() };
+        let reader = Reader::open(log.directory.path()).unwrap();
+        let mut follower = Follower::with_trades(reader, settings).unwrap();
+        follower.follow(usize::MAX).unwrap();
+        for resolution in Resolution::ALL {
+            let trades = follower.trades().unwrap();
+            let found = trades.candles(InstrumentId(1), resolution, Nanos::ZERO..Nanos::MAX);
+            assert!(matches!(found, Ok(_) | Err(CandleError::Damaged { .. })), "at {place}");
+        }
+    }
+}
+
+#[test]
 fn files_that_the_log_cannot_verify_are_set_aside_with_those_of_another_log() {
     let candles = tempfile::tempdir().unwrap();
     let [ours, other] = [(270, 280), (510, 520)].map(|(first, second)| {

@@ -6,6 +6,7 @@
 //! The giving node reads them from its ordinary files. The receiving node assembles them next to
 //! its logs, and starts from them at its next start.
 
+use std::collections::BTreeSet;
 use std::fs::{self, File};
 use std::os::unix::fs::FileExt as _;
 use std::path::{Path, PathBuf};
@@ -16,11 +17,11 @@ use rialto_consensus::{
     StoreFailure,
 };
 use rialto_event_store::{
-    FrameCheck, LogCopy, LogKind, LogRange, OpenRange, Reader, Snapshots, check_space,
+    FrameCheck, LogCopy, LogKind, LogRange, MEMBERS_MAX, OpenRange, Reader, Snapshots, check_space,
 };
-use rialto_protocol::types::{LINE_BYTES, Nanos, Position};
+use rialto_protocol::types::{LINE_BYTES, Nanos, Position, stored};
 use rialto_runtime::sys::file::{create_directory, sync_directory};
-use serde::{Deserialize, Serialize};
+use serde::{Deserialize, Deserializer, Serialize};
 use tracing::{info, warn};
 use twox_hash::XxHash3_64;
 
@@ -41,15 +42,28 @@ const UNCHECKED_BYTES_MAX: u64 = 1 << 20;
 pub(super) struct Description {
     /// The name of the snapshot's file.
     snapshot: String,
+    #[serde(deserialize_with = "stored::number")]
     snapshot_bytes: u64,
     /// Index and term of the last frame in the snapshot.
+    #[serde(deserialize_with = "stored::number")]
     pub(super) index: u64,
+    #[serde(deserialize_with = "stored::term")]
     term: u32,
     commands: LogRange,
     events: LogRange,
     /// The members of the cluster as of `members_index`.
+    #[serde(deserialize_with = "possible_members")]
     pub(super) members: Members,
+    #[serde(deserialize_with = "stored::number")]
     pub(super) members_index: u64,
+}
+
+/// Reads members, and refuses more than a control file holds.
+fn possible_members<'de, D: Deserializer<'de>>(input: D) -> Result<Members, D::Error> {
+    stored::checked(input, |Members { voters, learners, outgoing, learners_next }| {
+        let all = [voters, learners, outgoing, learners_next].into_iter().flatten();
+        all.collect::<BTreeSet<_>>().len() <= MEMBERS_MAX
+    })
 }
 
 /// The images that a node gives and receives.
@@ -414,5 +428,45 @@ pub(super) fn remove(directory: &Path) -> std::io::Result<()> {
     match fs::remove_dir_all(directory) {
         Err(error) if error.kind() != std::io::ErrorKind::NotFound => Err(error),
         _ => Ok(()),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use rialto_consensus::NodeId;
+    use rialto_protocol::types::FrameChain;
+
+    use super::*;
+
+    #[test]
+    fn a_description_with_a_number_out_of_range_is_not_decoded() {
+        let range = LogRange { beginning: FrameChain::empty(1 << 20), end: Position(4_096) };
+        let sound = || Description {
+            snapshot: "1.snapshot".to_owned(),
+            snapshot_bytes: 128,
+            index: 9,
+            term: 2,
+            commands: range,
+            events: range,
+            members: Members::default(),
+            members_index: 1,
+        };
+        let decoded = |description: &Description| {
+            postcard::from_bytes::<Description>(&postcard::to_vec(description).unwrap()).ok()
+        };
+        assert!(decoded(&sound()).is_some_and(|description| description.is_sound()));
+        let beginning = FrameChain { segment_bytes: 0, ..range.beginning };
+        let voters = (1..100).map(|host| NodeId { host, incarnation: 1 }).collect();
+        for forged in [
+            Description { snapshot_bytes: u64::MAX, ..sound() },
+            Description { index: u64::MAX, ..sound() },
+            Description { term: u32::MAX, ..sound() },
+            Description { commands: LogRange { beginning, ..range }, ..sound() },
+            Description { events: LogRange { end: Position(u64::MAX - 63), ..range }, ..sound() },
+            Description { members: Members { voters, ..Members::default() }, ..sound() },
+            Description { members_index: u64::MAX, ..sound() },
+        ] {
+            assert_eq!(decoded(&forged), None);
+        }
     }
 }

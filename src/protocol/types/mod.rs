@@ -28,6 +28,8 @@ mod rules;
 mod safeguards;
 mod secret;
 mod snapshot;
+#[doc(hidden)]
+pub mod stored;
 mod suspension;
 mod text;
 mod ticks;

@@ -7,7 +7,7 @@ use std::path::Path;
 
 use rialto_event_store::manifest::{MANIFEST, Sealed, WRONG_HASH, seal};
 use rialto_event_store::{LogWalk, WalkStart};
-use rialto_protocol::types::Position;
+use rialto_protocol::types::{Position, stored};
 use rialto_runtime::sys::atomic_file::{UNRESTRICTED, replace_with};
 use serde::{Deserialize, Serialize};
 
@@ -37,13 +37,17 @@ pub struct Manifest {
 #[serde(deny_unknown_fields)]
 pub struct LogPart {
     /// Sequence of the first record.
+    #[serde(deserialize_with = "stored::number")]
     pub first_sequence: u64,
     /// Sequence of the last record, the end of the day.
+    #[serde(deserialize_with = "stored::number")]
     pub last_sequence: u64,
     /// Position of the frame with the first record.
+    #[serde(deserialize_with = "stored::number")]
     pub first_frame: u64,
     /// Position of the frame with the last record. All earlier frames are archived, so segments
     /// that end at or below this position can be deleted. The next archive begins with this frame.
+    #[serde(deserialize_with = "stored::number")]
     pub sealed_below: u64,
     /// Chain hash before the frame with the first record. It identifies the log.
     pub hash_before: String,
@@ -91,8 +95,10 @@ pub struct FileEntry {
     /// Name of the file.
     pub name: String,
     /// Number of rows.
+    #[serde(deserialize_with = "stored::number")]
     pub rows: u64,
     /// Size in bytes.
+    #[serde(deserialize_with = "stored::number")]
     pub bytes: u64,
     /// SHA-256 of the file's bytes.
     pub sha256: String,
@@ -147,5 +153,39 @@ impl Manifest {
         let unfinished = directory.join("manifest.part");
         replace_with(&path, &unfinished, UNRESTRICTED, |file| file.write_all(&seal(self)))
             .map_err(ArchiveError::io("write", &path))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_number_out_of_range_is_damage_although_the_hash_is_valid() {
+        let text = String::new;
+        // One of the six numbers is the highest, and the others are 0.
+        for place in 0..6 {
+            let number = |own| if own == place { u64::MAX } else { 0 };
+            let part = LogPart {
+                first_sequence: number(0),
+                last_sequence: number(1),
+                first_frame: number(2),
+                sealed_below: number(3),
+                hash_before: text(),
+                hash_after: text(),
+            };
+            let (rows, bytes) = (number(4), number(5));
+            let file = FileEntry { name: text(), rows, bytes, sha256: text(), content: text() };
+            let manifest = Manifest {
+                format: 2,
+                session: text(),
+                date: text(),
+                events: part.clone(),
+                commands: part,
+                files: vec![file],
+            };
+            let error = Sealed::<Manifest>::parse(&seal(&manifest)).unwrap_err();
+            assert!(error.contains("out of range"), "{error}");
+        }
     }
 }

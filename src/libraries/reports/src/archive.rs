@@ -145,7 +145,7 @@ impl Day {
         // day, so the record can be behind the last file's end.
         let mut end = part.first_sequence;
         let is_before = |file: &&&Entry| {
-            end += file.rows;
+            end = end.saturating_add(file.rows);
             end <= start.after
         };
         let before = files.iter().take_while(is_before).count();

@@ -113,9 +113,10 @@ impl Candle {
         self.high = self.high.max(later.high);
         self.low = self.low.min(later.low);
         self.close = later.close;
-        self.value += later.value;
-        self.volume += later.volume;
-        self.trades += later.trades;
+        // Candles may come from a file, and any number of them are joined.
+        self.value = self.value.saturating_add(later.value);
+        self.volume = self.volume.saturating_add(later.volume);
+        self.trades = self.trades.saturating_add(later.trades);
     }
 }
 

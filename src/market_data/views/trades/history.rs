@@ -113,6 +113,16 @@ const EXTENSION: &str = "candles";
 const UNFINISHED: &str = "unfinished";
 const SET_ASIDE: &str = "damaged";
 
+impl DayMark {
+    /// Whether the positions are those of a day in a log, and the directory is within the file.
+    fn is_possible(&self) -> bool {
+        let entries = (self.instruments as usize).div_ceil(ENTRIES_MAX);
+        self.began <= self.ended
+            && self.ended.is_possible()
+            && self.directory as usize + entries <= self.pages as usize
+    }
+}
+
 impl History {
     /// Opens the history in `directory`, which is created if necessary, or in memory. It keeps at
     /// most `days_max` sessions.
@@ -372,6 +382,7 @@ fn sound(path: &Path) -> Result<Option<PastDay>, CandleError> {
         Ok(header) if u64::from(header.mark.pages) * PAGE_BYTES as u64 != bytes => {
             "its length is wrong"
         }
+        Ok(header) if !header.mark.is_possible() => "a number in its header is out of range",
         Ok(HeaderPage { mark, .. }) => {
             return Ok(Some(PastDay { mark, pages }));
         }

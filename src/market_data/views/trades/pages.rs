@@ -207,6 +207,9 @@ impl Pages {
         &self,
         number: u32,
     ) -> Result<P, CandleError> {
+        if number >= self.count() {
+            return Err(self.damaged(number));
+        }
         let mut page = P::new_zeroed();
         let bytes = page.as_mut_bytes();
         match self {

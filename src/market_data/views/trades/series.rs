@@ -122,7 +122,7 @@ impl Series {
         }
         let mut number = self.page.previous;
         while number != 0 {
-            let mut page: Page = pages.read(number)?;
+            let mut page = Page::read(pages, number)?;
             if page.replace(candle) {
                 pages.write(number, &mut page)?;
                 return Ok(true);
@@ -154,17 +154,20 @@ pub(super) fn read_back(
     found: &mut Vec<Candle>,
 ) -> Result<(), CandleError> {
     while last != 0 {
-        let page: Page = pages.read(last)?;
-        let is_sound = page.previous < last && usize::from(page.count) <= CANDLES_MAX;
-        if !is_sound {
-            return Err(pages.damaged(last));
-        }
+        let page = Page::read(pages, last)?;
         last = if page.find(times, found) { page.previous } else { 0 };
     }
     Ok(())
 }
 
 impl Page {
+    /// Reads a stored page. It must lead to an earlier one, so that every walk ends.
+    fn read(pages: &Pages, number: u32) -> Result<Self, CandleError> {
+        let page: Self = pages.read(number)?;
+        let is_sound = page.previous < number && usize::from(page.count) <= CANDLES_MAX;
+        if is_sound { Ok(page) } else { Err(pages.damaged(number)) }
+    }
+
     fn candles(&self) -> &[Candle] {
         &self.candles[..usize::from(self.count)]
     }
@@ -219,5 +222,17 @@ mod tests {
         }
         let unknown = Candle::empty(Nanos(11), MatchNumber(7));
         assert!(!series.replace(&unknown, &mut pages).unwrap());
+    }
+
+    #[test]
+    fn a_stored_page_with_too_many_candles_or_a_loop_is_damaged() {
+        for (count, previous) in [(u16::MAX, 0), (1, 1), (1, u32::MAX)] {
+            let mut pages = Pages::in_memory();
+            let last = pages.push(&mut Page { count, previous, ..Page::new_zeroed() }).unwrap();
+            let mut series = Series::ending_with(InstrumentId(1), last);
+            let candle = Candle::empty(Nanos(11), MatchNumber(7));
+            series.replace(&candle, &mut pages).unwrap_err();
+            series.newest_first(&(Nanos::ZERO..Nanos::MAX), &pages).unwrap_err();
+        }
     }
 }

@@ -7,6 +7,7 @@ mod sqlite;
 
 use std::collections::BTreeMap;
 
+use rialto_protocol::types::STORED_NUMBER_LIMIT;
 use rialto_runtime::logging::tell;
 
 use self::postgres::Postgres;
@@ -28,6 +29,20 @@ pub(crate) enum Store {
 /// A function that receives each row of an answer.
 pub(crate) type See<'a> = &'a mut dyn FnMut(&Record<'_>) -> Result<(), ReportError>;
 
+/// Refuses a stored position that no log can reach.
+fn possible(
+    position: Option<PositionRow>,
+    location: &Location,
+) -> Result<Option<PositionRow>, ReportError> {
+    let numbers = position.iter().flat_map(|it| {
+        [it.event_sequence, it.event_frame, it.command_sequence, it.command_frame, it.day]
+    });
+    if numbers.max() >= Some(STORED_NUMBER_LIMIT) {
+        return Err(ReportError::Changed(location.clone(), PositionRow::TABLE));
+    }
+    Ok(position)
+}
+
 impl Store {
     /// Opens a database to write, and updates its schema to the newest version. Creates a missing
     /// SQLite file.
@@ -42,11 +57,12 @@ impl Store {
 
     /// The position of a database of any known version, whose schema stays as it is.
     pub(crate) fn peek(location: &Location) -> Result<Option<PositionRow>, ReportError> {
-        match location {
-            Location::File(path) if !path.exists() => Ok(None),
-            Location::File(path) => Sqlite::peek(path, location),
-            Location::Server(server) => Postgres::peek(server, location),
-        }
+        let position = match location {
+            Location::File(path) if !path.exists() => None,
+            Location::File(path) => Sqlite::peek(path, location)?,
+            Location::Server(server) => Postgres::peek(server, location)?,
+        };
+        possible(position, location)
     }
 
     /// Opens an existing database to read.
@@ -78,10 +94,11 @@ impl Store {
 
     /// The position up to which the logs were read; `None` in a new database.
     pub(crate) fn position(&mut self) -> Result<Option<PositionRow>, ReportError> {
-        match self {
-            Self::Sqlite(database) => database.position(),
-            Self::Postgres(database) => database.position(),
-        }
+        let position = match self {
+            Self::Sqlite(database) => database.position()?,
+            Self::Postgres(database) => database.position()?,
+        };
+        possible(position, self.location())
     }
 
     /// Writes the rows, and replaces the position `from` by `to`, in one transaction.

@@ -310,3 +310,26 @@ impl Cells for Binder<'_, '_> {
         self.bind(value);
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::store::Store;
+
+    #[test]
+    fn a_position_out_of_range_is_an_error_that_names_its_table() {
+        let path = Path::new(":memory:");
+        let location = Location::File(path.to_owned());
+        for forged in ["event_sequence", "event_frame", "command_sequence", "command_frame", "day"]
+        {
+            let database = Sqlite::open(path, &location).unwrap();
+            let value = |column: &&str| if *column == forged { "-1" } else { "1" };
+            let values: Vec<_> = PositionRow::COLUMNS.iter().map(value).collect();
+            let (columns, values) = (PositionRow::COLUMNS.join(", "), values.join(", "));
+            let sql = format!("INSERT INTO log_position ({columns}) VALUES ({values})");
+            database.connection.execute_batch(&sql).unwrap();
+            let error = Store::Sqlite(database).position().unwrap_err().to_string();
+            assert!(error.contains("log_position"), "{error}");
+        }
+    }
+}

@@ -14,6 +14,7 @@ use std::os::unix::fs::{FileExt as _, OpenOptionsExt as _};
 use std::path::{Path, PathBuf};
 
 use rialto_event_store::checkpoint::{Checkpoint, FileId};
+use rialto_protocol::types::STORED_NUMBER_LIMIT;
 use serde::{Deserialize, Serialize};
 
 use crate::session_state::Progress;
@@ -109,6 +110,8 @@ const PREFIX_BYTES: usize = 8;
 const HEADER_BYTES: usize = 26;
 /// A larger length is corruption: messages have little more than 128 KiB.
 const RECORD_BYTES_MAX: usize = 1 << 20;
+/// No inbound `MsgSeqNum` reaches this, although a broker may skip to any number below 2^63.
+const INBOUND_NUMBER_LIMIT: u64 = (1 << 63) + STORED_NUMBER_LIMIT;
 /// A broker's messages are confidential.
 pub(crate) const OWNER_ONLY: u32 = 0o600;
 /// The least that compaction must free to be worth copying the rest of the file.
@@ -409,7 +412,9 @@ fn prefix_of(bytes: &[u8]) -> Option<Prefix> {
 }
 
 fn is_valid(bytes: &[u8], checksum: u32) -> bool {
-    HEADER_BYTES + usize::from(bytes[1]) <= bytes.len() && crc32c::crc32c(bytes) == checksum
+    HEADER_BYTES + usize::from(bytes[1]) <= bytes.len()
+        && crc32c::crc32c(bytes) == checksum
+        && Record { start: 0, bytes }.has_possible_numbers()
 }
 
 /// Adds an index entry if the previous one is far enough back.
@@ -479,14 +484,26 @@ impl Record<'_> {
         self.bytes[0] == kind as u8
     }
 
-    fn numbers(&self) -> Numbers {
-        let number = |offset: usize| {
+    /// The next outbound number, the last answered inbound one, and the last reported event.
+    fn stored_numbers(&self) -> [u64; 3] {
+        [2, 10, 18].map(|offset| {
             u64::from_le_bytes(self.bytes[offset..offset + 8].try_into().unwrap_or_default())
-        };
-        Numbers {
-            next: number(2),
-            progress: Progress { answered_seq_num: number(10), reported_event: number(18) },
-        }
+        })
+    }
+
+    /// A checksum does not prove that a number is in range. The record of a day has the next
+    /// number 0 if the journal was trimmed before its first day began.
+    fn has_possible_numbers(&self) -> bool {
+        let [next, answered_seq_num, reported_event] = self.stored_numbers();
+        (next > 0 || self.is(Kind::Day))
+            && next < STORED_NUMBER_LIMIT
+            && answered_seq_num < INBOUND_NUMBER_LIMIT
+            && reported_event < STORED_NUMBER_LIMIT
+    }
+
+    fn numbers(&self) -> Numbers {
+        let [next, answered_seq_num, reported_event] = self.stored_numbers();
+        Numbers { next: next.max(1), progress: Progress { answered_seq_num, reported_event } }
     }
 
     fn msg_type(&self) -> &str {

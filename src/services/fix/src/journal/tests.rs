@@ -144,6 +144,40 @@ fn a_damaged_journal_is_kept_and_the_broker_must_reset() {
     assert_eq!((next_out(&journal), loss(&journal)), ((2, false), (None, LAST_EVENT)));
 }
 
+/// A journal with two reports, in whose first record `change` has been made under a valid checksum.
+fn forged(change: impl FnOnce(&mut [u8])) -> TempDir {
+    let directory = TempDir::new().unwrap();
+    report(&open(&directory), 1..3);
+    let mut bytes = fs::read(path(&directory)).unwrap();
+    let length = bytes.len() / 2;
+    let (prefix, record) = bytes[..length].split_at_mut(8);
+    change(record);
+    prefix[4..].copy_from_slice(&crc32c::crc32c(record).to_le_bytes());
+    fs::write(path(&directory), bytes).unwrap();
+    directory
+}
+
+#[test]
+fn a_number_out_of_range_is_damage_although_the_checksum_is_valid() {
+    // The next outbound number, the last answered one, and the last reported event.
+    for (offset, number) in [(2, 0), (2, u64::MAX), (10, u64::MAX), (18, u64::MAX)] {
+        let directory = forged(|it| it[offset..][..8].copy_from_slice(&number.to_le_bytes()));
+        assert_eq!(next_out(&open(&directory)), (1, true), "{number} at {offset}");
+        assert_eq!(files(&directory, "damaged").len(), 1);
+    }
+}
+
+#[test]
+fn the_highest_number_of_a_broker_and_a_day_without_a_first_number_are_no_damage() {
+    let directory = forged(|it| it[10..18].copy_from_slice(&(u64::MAX / 2).to_le_bytes()));
+    assert_eq!(next_out(&open(&directory)), (3, false));
+    let directory = forged(|it| {
+        it[0] = 4;
+        it[2..10].fill(0);
+    });
+    assert_eq!(next_out(&open(&directory)), (3, false));
+}
+
 #[test]
 fn damage_that_is_found_by_a_resend_is_an_error() {
     let directory = TempDir::new().unwrap();

@@ -6,7 +6,8 @@ use ratatui::Terminal;
 use ratatui::backend::TestBackend;
 use ratatui::crossterm::event::{KeyCode, KeyEvent};
 use rialto::config::venue::Program;
-use rialto_site::{Venue, VenuePlan, eventually};
+use rialto::counters::COUNTERS_FILE;
+use rialto_site::{Venue, VenuePlan, eventually, rialto, succeeds};
 use rialto_top::health::Watcher;
 use rialto_top::market::Market;
 use rialto_top::screen::{Model, Theme, ViewState, draw};
@@ -194,4 +195,21 @@ fn without_a_terminal_everything_is_printed_once() {
     let output = top.arg(&*venue.folder).output().unwrap();
     let error = String::from_utf8(output.stderr).unwrap();
     assert!(!output.status.success() && error.contains("no counters here"), "{error}");
+}
+
+#[test]
+fn no_number_in_the_counters_of_a_stopped_node_causes_a_panic() {
+    let mut venue = start();
+    venue.stop(1);
+    let path = venue.logs(1).join(COUNTERS_FILE);
+    let whole = std::fs::read(&path).unwrap();
+    for byte in [0, 0xFF] {
+        let mut forged = whole.clone();
+        // The node, its process and its start; then the value of each counter.
+        forged[16..40].fill(byte);
+        forged.chunks_mut(64).skip(1).for_each(|line| line[..8].fill(byte));
+        std::fs::write(&path, forged).unwrap();
+        succeeds(Command::new(env!("CARGO_BIN_EXE_rialto-top")).arg(venue.logs(1)));
+        succeeds(rialto().arg("stat").arg(venue.logs(1)));
+    }
 }

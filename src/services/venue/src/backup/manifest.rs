@@ -362,4 +362,19 @@ mod tests {
         let later = Manifest { format: FORMAT + 1, ..manifest("file") };
         assert!(Manifest::parse(&seal(&later)).unwrap_err().contains("another release"));
     }
+
+    #[test]
+    fn a_range_that_no_log_can_have_is_refused_although_the_hash_is_valid() {
+        let sound = manifest("file").events;
+        for beginning in [
+            FrameChain { segment_bytes: 0, ..sound.beginning },
+            FrameChain { next_sequence: 0, ..sound.beginning },
+            FrameChain { next_sequence: u64::MAX, ..sound.beginning },
+            FrameChain { index: u64::MAX, ..sound.beginning },
+            FrameChain { term: u32::MAX, ..sound.beginning },
+        ] {
+            let forged = Manifest { events: LogRange { beginning, ..sound }, ..manifest("file") };
+            assert!(Manifest::parse(&seal(&forged)).is_err(), "{beginning:?}");
+        }
+    }
 }

@@ -394,11 +394,13 @@ fn lacks_history(config: &Config, archive: &Path) -> bool {
         return false;
     }
     let archived = |part: fn(&Summary) -> (u64, u64)| -> u64 {
-        days.iter().map(|day| part(&day.1)).map(|(from, to)| (to + 1).saturating_sub(from)).sum()
+        let parts = days.iter().map(|day| part(&day.1));
+        parts.map(|(from, to)| (to + 1).saturating_sub(from)).fold(0, u64::saturating_add)
     };
     let events = archived(|day| (day.events.first_sequence, day.events.last_sequence));
     let commands = archived(|day| (day.commands.first_sequence, day.commands.last_sequence));
-    events + 1 < first(config.logs().events()) || commands + 1 < first(config.logs().commands())
+    events.saturating_add(1) < first(config.logs().events())
+        || commands.saturating_add(1) < first(config.logs().commands())
 }
 
 impl Filling<'_> {

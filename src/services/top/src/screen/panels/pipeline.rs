@@ -26,8 +26,8 @@ pub(in crate::screen) fn traffic(model: &Model) -> Table {
         ("events", ["engine.events".to_owned(), String::new()]),
         ("feed messages", ["market_data.messages".to_owned(), String::new()]),
     ] {
-        let rate = names.iter().map(|name| span.rate(name)).sum();
-        let all = names.iter().map(|name| span.now.get(name)).sum();
+        let rate = names.iter().map(|name| span.rate(name)).fold(0, u64::saturating_add);
+        let all = names.iter().map(|name| span.now.get(name)).fold(0, u64::saturating_add);
         table.row([text.to_owned(), count(rate), count(all)]);
     }
     let market = model.market.now();
@@ -113,9 +113,10 @@ pub(in crate::screen) fn threads(model: &Model) -> Table {
     for name in names {
         let get = |figure: &str| span.now.get(&format!("thread.{name}.{figure}"));
         let share = busy(span, &format!("thread.{name}"));
-        let below_10 = get("cycles_1us") + get("cycles_10us");
-        let below_ms = below_10 + get("cycles_100us") + get("cycles_1ms");
-        let all = below_ms + get("late");
+        let below_10 = get("cycles_1us").saturating_add(get("cycles_10us"));
+        let below_100 = below_10.saturating_add(get("cycles_100us"));
+        let below_ms = below_100.saturating_add(get("cycles_1ms"));
+        let all = below_ms.saturating_add(get("late"));
         let [below_10, below_ms] =
             [below_10, below_ms].map(|part| format!("{} %", percent(part, all)));
         let [recent, longest] = ["recent_ns", "longest_ns"].map(|figure| time(get(figure)));
