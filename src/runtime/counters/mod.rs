@@ -231,7 +231,7 @@ mod tests {
         let path = scratch.0.path().join(COUNTERS_FILE);
         let error = CounterReader::open(scratch.0.path()).unwrap_err().to_string();
         assert!(error.contains("no counters here"), "{error}");
-        for bytes in [0, 65_536] {
+        for bytes in [9, 65_536] {
             std::fs::write(&path, vec![b'x'; bytes]).unwrap();
             let error = CounterReader::open(scratch.0.path()).unwrap_err().to_string();
             assert!(error.ends_with("counters: not a file of counters"), "{error}");
@@ -251,5 +251,23 @@ mod tests {
         let mut block = scratch.create().block("stage", &["count"]);
         block.put(1);
         block.put(2);
+    }
+
+    #[test]
+    fn a_file_that_a_power_cut_has_left_blank_or_torn_is_of_a_node_that_does_not_run() {
+        let scratch = Scratch::new();
+        drop(scratch.create().block("stage", &["count"]));
+        let path = scratch.0.path().join(COUNTERS_FILE);
+        let whole = std::fs::read(&path).unwrap();
+        for bytes in [&[][..], &vec![0; whole.len()], &whole[..4_096]] {
+            std::fs::write(&path, bytes).unwrap();
+            let error = CounterReader::open(scratch.0.path()).unwrap_err().to_string();
+            assert!(error.contains("the node does not run"), "{error}");
+        }
+        // Only the header has reached the disk.
+        let mut torn = whole;
+        torn[64..].fill(0);
+        std::fs::write(&path, torn).unwrap();
+        assert_eq!(scratch.values(), []);
     }
 }

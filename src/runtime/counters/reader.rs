@@ -3,7 +3,7 @@
 //! Reading never affects the node.
 
 use std::fs::{File, TryLockError};
-use std::io;
+use std::io::{self, Read as _};
 use std::path::{Path, PathBuf};
 
 use rialto_protocol::types::Nanos;
@@ -31,6 +31,15 @@ pub enum CountersError {
     )]
     Missing {
         /// The directory.
+        path: PathBuf,
+    },
+    /// The file is blank or cut short. It is never synced, and is complete while its node runs.
+    #[error(
+        "{}: the node does not run, and its last counters were lost, as in a power cut; start it",
+        path.display()
+    )]
+    Lost {
+        /// The file.
         path: PathBuf,
     },
     /// The file is not a counters file.
@@ -77,13 +86,13 @@ impl CounterReader {
                     io::ErrorKind::NotFound => {
                         CountersError::Missing { path: directory.to_owned() }
                     }
-                    io::ErrorKind::UnexpectedEof => CountersError::Foreign { path },
+                    io::ErrorKind::UnexpectedEof => unusable(path),
                     _ => CountersError::Io { path, source },
                 });
             }
         };
         if words.load(MAGIC_WORD) != MAGIC {
-            return Err(CountersError::Foreign { path });
+            return Err(unusable(path));
         }
         match words.load(VERSION_WORD) {
             VERSION => Ok(Self { file, words }),
@@ -127,7 +136,9 @@ impl CounterReader {
     pub fn counters(&self) -> impl Iterator<Item = (String, u64)> + '_ {
         let room = self.words.len() / LINE - 1;
         let count = usize::try_from(self.words.load(COUNT_WORD)).unwrap_or(room);
-        (0..count.min(room)).map(|number| (self.name(number), self.words.load(value_word(number))))
+        let counter = |number| (self.name(number), self.words.load(value_word(number)));
+        // After a power cut, pages of the file may be blank.
+        (0..count.min(room)).map(counter).filter(|(name, _)| !name.is_empty())
     }
 
     fn name(&self, number: usize) -> String {
@@ -135,5 +146,18 @@ impl CounterReader {
         let words = first..first + NAME_BYTES_MAX / size_of::<u64>();
         let bytes: Vec<_> = words.flat_map(|word| self.words.load(word).to_le_bytes()).collect();
         String::from_utf8_lossy(&bytes).trim_end_matches('\0').to_owned()
+    }
+}
+
+/// The error for a file that is too short or lacks the magic.
+fn unusable(path: PathBuf) -> CountersError {
+    let mut start = Vec::new();
+    let read = File::open(&path).and_then(|file| file.take(8).read_to_end(&mut start));
+    match read {
+        Err(source) => CountersError::Io { path, source },
+        Ok(_) if start.iter().all(|byte| *byte == 0) || start == MAGIC.to_le_bytes() => {
+            CountersError::Lost { path }
+        }
+        Ok(_) => CountersError::Foreign { path },
     }
 }

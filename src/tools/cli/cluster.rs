@@ -271,6 +271,10 @@ fn status(config: &Config, as_json: bool) -> Result<(), CliError> {
         .counters()
         .filter_map(|(name, value)| Some((name.strip_prefix("replica.")?.to_owned(), json!(value))))
         .collect();
+    if counters.is_empty() && config.cluster().is_some() && !file.is_running() {
+        // A power cut has lost the replica's counters.
+        return Err(CliError::NotRunning);
+    }
     if counters.is_empty() {
         return Err(CliError::NoCluster { directory: config.logs().directory.clone() });
     }

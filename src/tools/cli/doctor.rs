@@ -63,7 +63,13 @@ pub fn run(args: &Args) -> Result<ExitCode, CliError> {
             defined = read_log(&config, &mut facts);
             Diagnosis::of(&facts)
         }
-        Ok(_) | Err(CountersError::Missing { .. }) => Diagnosis::without_node(
+        // A node that runs has replaced such a file.
+        Ok(_)
+        | Err(
+            CountersError::Missing { .. }
+            | CountersError::Lost { .. }
+            | CountersError::Foreign { .. },
+        ) => Diagnosis::without_node(
             "the node of this host does not run",
             "start it, or see its log; in a cluster, another host can tell whether brokers trade",
         ),

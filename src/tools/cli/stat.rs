@@ -10,7 +10,7 @@ use rialto_admin::units;
 use rialto_meanings::{Kind, Meaning, Meanings};
 use rialto_protocol::types::Nanos;
 use rialto_runtime::counters::connections::ConnectionRow;
-use rialto_runtime::counters::{CounterReader, LoggedError, logged_errors, sums};
+use rialto_runtime::counters::{CounterReader, CountersError, LoggedError, logged_errors, sums};
 use serde_json::{Map, Value, json};
 
 use crate::{CliError, quiet_end};
@@ -70,7 +70,10 @@ fn print(args: &Args, out: &mut impl Write) -> Result<(), CliError> {
     };
     if args.errors {
         // Fails if this is no node's directory.
-        CounterReader::open(directory)?;
+        match CounterReader::open(directory) {
+            Ok(_) | Err(CountersError::Lost { .. }) => {}
+            Err(error) => return Err(error.into()),
+        }
         return Ok(print_errors(&logged_errors(directory), args.json, out)?);
     }
     let mut before: Option<Reading> = None;
