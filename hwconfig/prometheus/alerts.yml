@@ -188,6 +188,10 @@ groups:
         expr: increase(rialto_shadow_restarts_total[1h]) > 3
         annotations:
           summary: "no snapshots are taken; restarts take longer"
+      - alert: RialtoMessagesMissing
+        expr: rialto_gateway_missing_messages > 0
+        annotations:
+          summary: "port {{ $labels.port }} claims messages that the session lacks, so confirmed orders may be lost: run rialto doctor on this host"
       - alert: RialtoSequenceAlarm
         expr: increase(rialto_gateway_sequence_alarms_total[10m]) > 0
         annotations:

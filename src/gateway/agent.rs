@@ -74,6 +74,8 @@ impl<T: Transport + std::fmt::Debug> Agent for Gateway<T> {
         let events = self.read_events(now)?;
         if !self.core.leadership.serves() && !self.try_to_serve(events)? {
             self.transport.stand_by(now);
+            // A former leader's finding of missing messages must end with the session.
+            self.publish_own_counters(now);
             self.sample_connections(events.frames);
             return Ok(events.frames);
         }
@@ -174,6 +176,10 @@ impl<T: Transport> Gateway<T> {
     #[inline]
     fn run_housekeeping(&mut self, now: Nanos) {
         self.keep_address();
+        if self.core.claim.is_some() {
+            let heard = if self.is_lone() { Nanos::MAX } else { Nanos(self.quorum_heard) };
+            self.core.judge_claim(self.tail.position(), heard);
+        }
         self.publish_counters(now);
         self.core.window.advance(&self.progress, self.tail.position(), || self.tail.committed());
         self.core.refresh_networks(&mut self.transport);
@@ -268,6 +274,11 @@ impl<T: Transport> Gateway<T> {
     #[inline]
     fn publish_counters(&mut self, now: Nanos) {
         self.transport.publish(now);
+        self.publish_own_counters(now);
+    }
+
+    #[inline]
+    fn publish_own_counters(&mut self, now: Nanos) {
         if self.published.is_due(now) {
             self.core.counters.ring_lines = self.core.window.ring_lines() as u64;
             self.core.counters.publish(&mut self.published);

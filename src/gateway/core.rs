@@ -16,6 +16,7 @@ use tracing::field::display;
 use tracing::info;
 
 use super::arrivals::{ArrivalQueue, Item};
+use super::claims::Claim;
 use super::connection::{ClientConnection, LoginState, Turn, slot_in};
 use super::history::History;
 use super::inbound::Market;
@@ -90,6 +91,8 @@ pub(super) struct Core {
     pub(super) counters: GatewayCounters,
     /// One gateway counts the rejects of all, because each reads the whole log.
     pub(super) rejects: Option<RejectCounters>,
+    /// A login's claim to have more messages than the session, until it is judged.
+    pub(super) claim: Option<Claim>,
     pub(super) tracing: Tracing,
     pub(super) log_limits: LogLimits,
     /// Operators' commands that await their result.
@@ -165,6 +168,7 @@ impl Core {
             lagging: VecDeque::new(),
             history: History::new(history),
             counters: GatewayCounters::default(),
+            claim: None,
             rejects: rejects.map(|block| RejectCounters { counts: Rejects::default(), block }),
             tracing,
             log_limits: LogLimits::new(),
@@ -194,6 +198,8 @@ impl Core {
     /// Resets all connections and forgets their sessions, because this node no longer leads.
     pub(super) fn stop_serving<T: Transport>(&mut self, transport: &mut T) {
         self.leadership.follow();
+        // The broker may have got its messages from the new leader.
+        self.claim = None;
         for slot in self.slots() {
             let Some(connection) = self.take_connection(slot) else { continue };
             connection.abort(transport);

@@ -21,6 +21,7 @@
 mod agent;
 mod arrivals;
 mod catch_up;
+mod claims;
 mod connection;
 mod core;
 mod datagrams;
@@ -121,6 +122,10 @@ counter_set! {
         logins_elsewhere,
         /// Logins and requests for messages above the next sequence number.
         sequence_alarms,
+        /// Messages of the current session that a broker's login claims and the log lacks.
+        missing_messages,
+        /// The bytes of the name of that broker's port, as a number.
+        missing_port,
         /// Datagrams read.
         datagrams_in,
         /// Datagrams dropped because their sender has no session and they are no logins.

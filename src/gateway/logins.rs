@@ -74,6 +74,9 @@ impl Core {
         if let Some(refusal) = self.session_refusal(port, login, may_send_commands) {
             if let Refusal::NotReached(_) = refusal {
                 self.counters.sequence_alarms += 1;
+                if !is_operator && self.day.is_some_and(|day| day.session == login.session) {
+                    self.note_claim(port, login.sequence);
+                }
             }
             return self.refuse_login(slot, login.name, refusal, transport);
         }

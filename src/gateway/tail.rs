@@ -146,6 +146,7 @@ impl Core {
     /// Ends all sessions, because sequence numbers start again with the day.
     fn on_day_started<T: Transport>(&mut self, started: &DayStarted, transport: &mut T) {
         self.awaits_day = false;
+        self.forget_claims();
         let day = Day { session: started.session, midnight: started.midnight, open: true };
         let previous = self.day.replace(day);
         for slot in self.slots() {

@@ -5,6 +5,8 @@ use std::os::unix::fs::PermissionsExt as _;
 use std::process::Command;
 use std::{env, fs, thread};
 
+use rialto::client::Credentials;
+use rialto::counters::COUNTERS_FILE;
 use rialto::types::SessionId;
 use rialto_site::{
     Broker, FAILOVER_MS, Logs, Node, Outcome as _, QUICK_MS, STEADY_MS, Setup, Site, eventually,
@@ -241,4 +243,70 @@ fn a_leader_that_hears_no_probe_leads_on_for_a_broker_and_hands_over_behind_a_de
     must_say(&doctor_finds(&cluster.nodes[0], [true, true], &["interface"]), &["VLAN"]);
     log_in("BETA01").bids(100, "ACME", "24.00");
     assert_eq!(cluster.counter(1, "replica.unlinked_host"), 1);
+}
+
+#[test]
+fn the_doctor_names_a_broker_that_is_ahead_of_the_session_until_the_next_day() {
+    let node = Node::start();
+    let mut bystander = Broker::greeted(&node, "BETA01");
+    let day = Broker::login(&node, "ALFA01").client.session();
+    let alfa = node.site.credentials("ALFA01");
+    let is_refused = |credentials, session| {
+        Broker::login_to(node.site.order_entry, credentials, session, 102).is_err()
+    };
+    // These logins prove nothing about the current session.
+    assert!(is_refused(alfa, SessionId::BLANK));
+    assert!(is_refused(alfa, SessionId::new("2601010001").unwrap()));
+    assert!(is_refused(Credentials { secret: *b"WRONG     ", ..alfa }, day));
+    eventually("they are counted", || node.stat("order_entry.logins_rejected") == 3);
+    doctor_finds(&node, [true, false], &[]);
+
+    assert!(is_refused(alfa, day));
+    let said = doctor_finds(&node, [true, false], &["session"]);
+    must_say(&said, &["ALFA01", "100", "--from-log"]);
+    bystander.must_hear_nothing();
+    assert_eq!(Broker::login(&node, "ALFA01").client.session(), day);
+    assert_eq!(node.stat("health.troubles"), 0);
+    node.market(&["day-end"]).must_succeed();
+    node.market(&["day-start"]).must_succeed();
+    doctor_finds(&node, [true, false], &[]);
+}
+
+#[test]
+fn a_broker_that_is_ahead_of_the_session_causes_no_hand_over() {
+    let cluster = Cluster::steady(Logs::InMemory);
+    let (leader, alfa) = cluster.greeted();
+    let site = &cluster.nodes[leader].site;
+    let (credentials, day) = (site.credentials("BETA01"), alfa.client.session());
+    assert!(Broker::login_to(site.order_entry, credentials, day, u64::MAX).is_err());
+    must_say(&doctor_finds(&cluster.nodes[leader], [true, true], &["session"]), &["BETA01"]);
+    assert_eq!(cluster.counter(leader, "health.troubles"), 0);
+    assert_eq!(cluster.greeted().0, leader);
+
+    // The finding stays with a former leader, until the session ends.
+    eventually("both others are fit", || cluster.counter(leader, "replica.fit_voters") == 2);
+    let next = (leader + 1) % 3;
+    cluster.asks(leader, &["transfer", "--to", &(next + 1).to_string()]).must_succeed();
+    assert_eq!(cluster.greeted().0, next);
+    doctor_finds(&cluster.nodes[next], [true, true], &[]);
+    doctor_finds(&cluster.nodes[leader], [true, true], &["session"]);
+    fs::copy(site.secrets(), cluster.nodes[next].site.secrets()).unwrap();
+    cluster.nodes[next].market(&["day-end"]).must_succeed();
+    cluster.nodes[next].market(&["day-start"]).must_succeed();
+    doctor_finds(&cluster.nodes[leader], [true, true], &[]);
+}
+
+#[test]
+fn counters_that_a_power_cut_has_left_blank_mean_that_the_node_does_not_run() {
+    let mut node = Node::start();
+    node.kill9();
+    let path = node.site.logs.join(COUNTERS_FILE);
+    for bytes in [vec![], vec![0; 262_144]] {
+        fs::write(&path, bytes).unwrap();
+        must_say(&doctor_finds(&node, [false, false], &["node"]), &["does not run"]);
+        must_say(&run(rialto().arg("stat").arg(&node.site.logs)).1, &["does not run"]);
+        succeeds(rialto().args(["stat", "--errors"]).arg(&node.site.logs));
+    }
+    fs::write(&path, "something else").unwrap();
+    must_say(&doctor_finds(&node, [false, false], &["node"]), &["does not run"]);
 }

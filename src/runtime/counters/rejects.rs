@@ -38,15 +38,19 @@ impl Rejects {
     /// The highest rate of a port, and the bytes of its name as a number.
     pub fn counters(&mut self, now: Nanos) -> [u64; 2] {
         self.advance(now);
-        self.most[0].max(self.most[1]).filter(|most| most.0 >= WINDOW_S).map_or(
-            [0; 2],
-            |(count, port)| {
-                [count / WINDOW_S, port.0.iter().fold(0, |all, byte| all << 8 | u64::from(*byte))]
-            },
-        )
+        self.most[0]
+            .max(self.most[1])
+            .filter(|most| most.0 >= WINDOW_S)
+            .map_or([0; 2], |(count, port)| [count / WINDOW_S, Self::counter_of(port)])
     }
 
-    /// The name in the counter `port`.
+    /// The bytes of a port's name as a number, for a counter.
+    #[must_use]
+    pub fn counter_of(port: PortName) -> u64 {
+        port.0.iter().fold(0, |all, byte| all << 8 | u64::from(*byte))
+    }
+
+    /// The name in a counter from [`Rejects::counter_of`].
     #[must_use]
     pub fn port(counter: u64) -> String {
         counter.to_be_bytes().into_iter().filter(u8::is_ascii_graphic).map(char::from).collect()

@@ -41,6 +41,7 @@ const CHECKS: &[(&str, Question, Check)] = &[
     ("cables", Question::Host, network::cables),
     ("disk", Question::Host, disk),
     ("scrub", Question::Host, scrub::scrub),
+    ("session", Question::Host, members::session),
     ("rejects", Question::Host, members::rejects),
     ("lag", Question::Host, lag),
     ("cores", Question::Host, cores),

@@ -93,10 +93,8 @@ impl Families {
                 shard = Some(("follower", host.to_string()));
             }
             let Meaning { kind, text, .. } = explained.meaning;
-            let flood = name.strip_prefix("rejects.").and_then(|it| it.strip_suffix(".per_second"));
-            let port =
-                flood.and_then(|by| reading.own().find(|it| it.0 == format!("rejects.{by}.port")));
-            let port = port.filter(|it| it.1 != 0).map(|it| ("port", Rejects::port(it.1)));
+            let port = port_counter(name).map(|counter| reading.get(&counter));
+            let port = port.filter(|port| *port != 0).map(|port| ("port", Rejects::port(port)));
             let labels = word.into_iter().chain(shard).chain(port).collect();
             self.add(metric_name(explained.meaning), *kind, text, labels, value);
         }
@@ -167,6 +165,15 @@ impl Families {
         let _ = prometheus_text::encode(&mut text, &registry);
         text
     }
+}
+
+/// The counter that names the port which the counter `name` is about, if there is one.
+fn port_counter(name: &str) -> Option<String> {
+    if let Some(gateway) = name.strip_suffix(".missing_messages") {
+        return Some(format!("{gateway}.missing_port"));
+    }
+    let source = name.strip_prefix("rejects.")?.strip_suffix(".per_second")?;
+    Some(format!("rejects.{source}.port"))
 }
 
 /// The label name of a placeholder.

@@ -64,6 +64,8 @@ fn each_fact_changes_the_answer_that_depends_on_it() {
         ("health.link_up", 0, "true true interface:Failed"),
         ("feed.link.devices_down", 1, "true true cables:Warning"),
         ("order_entry.link.crc_errors", 3, "true true cables:Warning"),
+        ("order_entry.1.missing_messages", 1, "true true session:Failed"),
+        ("order_entry_tls.missing_messages", u64::MAX, "true true session:Failed"),
         ("node.lost_pins", 1, "true true pins:Warning"),
         ("health.disk_percent", 80, "true true"),
         ("health.disk_percent", 81, "true true disk:Warning"),

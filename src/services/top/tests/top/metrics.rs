@@ -3,9 +3,11 @@
 use std::net::SocketAddr;
 use std::process::Command;
 
+use rialto::client::Credentials;
+use rialto::config::venue::Endpoint;
 use rialto::counters::{COUNTERS_FILE, CounterFile, CounterReader, Meanings};
 use rialto::types::Nanos;
-use rialto_site::{Running, Venue, eventually};
+use rialto_site::{Broker, Running, Venue, eventually};
 
 use crate::{get, start, trade, with_metrics};
 
@@ -93,4 +95,16 @@ fn a_node_is_healthy_and_ready_until_it_is_gone() {
     eventually("the end of the node is noticed", || ask("/readyz") == gone);
     assert_eq!(ask("/healthz"), gone);
     assert!(ask("/metrics").1.lines().any(|line| line == "rialto_up 0"));
+}
+
+#[test]
+fn a_broker_that_is_ahead_of_the_session_is_named_and_the_node_stays_ready() {
+    let (venue, server) = with_metrics();
+    let session = venue.broker("ALFA01").client.session();
+    let credentials = Credentials::new("ALFA01", &venue.secret("ALFA01")).unwrap();
+    let address = venue.address(1, Endpoint::OrderEntry);
+    assert!(Broker::login_to(address, credentials, session, 102).is_err());
+    let named = "rialto_gateway_missing_messages{gateway=\"order_entry\",port=\"ALFA01\"} 100";
+    eventually("the port is named", || get(server, "/metrics").1.lines().any(|it| it == named));
+    eventually("the node is ready", || get(server, "/readyz").0 == 200);
 }
