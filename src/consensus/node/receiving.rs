@@ -255,8 +255,6 @@ impl<L: FrameLog, C: Control> Node<L, C> {
     ) -> Result<(), NodeFailure> {
         match contents {
             Contents::Report(report) => self.note_report(now, from, &report, transport),
-            // `admit` drops these.
-            Contents::ShortReport => {}
             Contents::Notice(heartbeat) => {
                 self.handle_raft_message(now, Message { context: NOTICE.into(), ..heartbeat })?;
             }
@@ -267,8 +265,10 @@ impl<L: FrameLog, C: Control> Node<L, C> {
                     self.skip_follower_past_damage(from, transport);
                 }
             }
-            // `admit` has handled a hello, and `dispatch` handles frames.
-            Contents::Body(Body::Fetch(Fetch { wanted: 0, .. })) | Contents::Carried(_) => {}
+            // `admit` has handled a hello and a short report, and `dispatch` handles frames.
+            Contents::Body(Body::Fetch(Fetch { wanted: 0, .. }))
+            | Contents::ShortReport
+            | Contents::Carried(_) => {}
             Contents::Body(Body::Fetch(fetch)) => {
                 if let Some(flow) = self.flows.of(from) {
                     flow.note_fetch(now.monotonic);
