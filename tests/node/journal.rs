@@ -219,8 +219,7 @@ fn the_journal_repairs_segments_also_before_the_checkpoint() {
         damage_at(&node.site.commands(), first_order.start, |bytes| bytes[70] ^= 4);
     };
     let remove = |node: &Node| fs::remove_file(node.site.commands().join("00000000.seg")).unwrap();
-    let cases: [(&dyn Fn(&Node), bool); 3] =
-        [(&flip_a_bit, true), (&flip_a_bit, false), (&remove, true)];
+    let cases = [(flip_a_bit as fn(&Node), true), (flip_a_bit, false), (remove, true)];
     for (harm, is_power_cut) in cases {
         let mut node = Node::start_with(&Setup { logs: Logs::OnDisk, ..Setup::default() });
         node.site.founds = false;

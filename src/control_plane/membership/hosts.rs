@@ -172,7 +172,7 @@ mod tests {
     #[test]
     fn a_version_that_cannot_be_raised_is_refused() {
         let forged = Hosts { version: u64::MAX / 2, ..Hosts::default() };
-        let error = rialto_text::toml::parse::<Hosts>(&forged.text()).unwrap_err().to_string();
+        let error = rialto_text::toml::parse::<Hosts>(&forged.text()).unwrap_err();
         assert!(error.contains("out of range"), "{error}");
     }
 }

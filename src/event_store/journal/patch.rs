@@ -54,12 +54,12 @@ impl Patch {
             is_in_segments: true,
         };
         for SegmentPart { number, offset, within } in patch.segment_parts() {
-            let path = segment_path(directory, number);
-            match File::open(&path) {
+            let segment = segment_path(directory, number);
+            match File::open(&segment) {
                 Err(error) if error.kind() == io::ErrorKind::NotFound => {}
                 file => file
                     .and_then(|file| read_around_damage(&file, &mut patch.bytes[within], offset))
-                    .map_err(StoreError::io("read", &path))?,
+                    .map_err(StoreError::io("read", &segment))?,
             }
         }
         for (_, sector) in ring.own_sectors() {

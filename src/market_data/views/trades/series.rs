@@ -228,7 +228,7 @@ mod tests {
     fn a_stored_page_with_too_many_candles_or_a_loop_is_damaged() {
         for (count, previous) in [(u16::MAX, 0), (1, 1), (1, u32::MAX)] {
             let mut pages = Pages::in_memory();
-            let last = pages.push(&mut Page { count, previous, ..Page::new_zeroed() }).unwrap();
+            let last = pages.push(&mut Page { previous, count, ..Page::new_zeroed() }).unwrap();
             let mut series = Series::ending_with(InstrumentId(1), last);
             let candle = Candle::empty(Nanos(11), MatchNumber(7));
             series.replace(&candle, &mut pages).unwrap_err();
