@@ -50,6 +50,7 @@ pub use recovery::Recovery;
 pub use replication::{ClusterPort, Replication};
 use rialto_engine::order_manager;
 pub use rialto_event_store::Durability;
+use rialto_event_store::HotPlace;
 use rialto_net::ethernet::MacAddress;
 use rialto_net::ipv4::Ipv4Network;
 use rialto_protocol::types::Nanos;
@@ -130,6 +131,8 @@ pub struct Logs {
     pub event_segment_bytes: u64,
     /// When an appended frame counts as stored.
     pub durability: Durability,
+    /// Where each log on a disk keeps its newest segments.
+    pub hot: HotPlace,
     /// Percentage of the file system in use from which new orders are refused.
     pub refuse_orders_percent: u8,
     /// Percentage of the file system in use from which a leader hands over to another node.

@@ -5,6 +5,7 @@ use std::ops::RangeInclusive;
 use std::path::PathBuf;
 use std::time::Duration;
 
+use rialto_event_store::HotPlace;
 use serde::Deserialize;
 
 use super::error::{ConfigError, Source};
@@ -14,6 +15,8 @@ use super::{Durability, Logs};
 /// Size of a segment in MiB. The lower limit holds many frames; the upper one is what a file system
 /// can allocate at once.
 const SEGMENT_MIB: RangeInclusive<u64> = 1..=4096;
+/// Memory for the hot segments of both logs, in MiB.
+const HOT_MIB: RangeInclusive<u64> = 1..=65_536;
 /// Percentage of the disk in use. 101 is never reached and turns the measure off.
 const PERCENT: RangeInclusive<u8> = 50..=101;
 
@@ -24,6 +27,8 @@ pub(super) struct LogsTable {
     command_segment_mib: u64,
     event_segment_mib: u64,
     durability: String,
+    hot_directory: PathBuf,
+    hot_limit_mib: u64,
     refuse_orders_percent: u8,
     hand_over_percent: u8,
     scrub_mib_per_second: u32,
@@ -37,6 +42,8 @@ impl Default for LogsTable {
             command_segment_mib: 64,
             event_segment_mib: 64,
             durability: "disk".to_owned(),
+            hot_directory: PathBuf::from("/dev/shm"),
+            hot_limit_mib: 512,
             refuse_orders_percent: 90,
             hand_over_percent: 95,
             scrub_mib_per_second: 16,
@@ -104,11 +111,17 @@ impl LogsTable {
         in_range(source, key, refuse_orders_percent, &PERCENT)?;
         let key = "logs.hand_over_percent";
         in_range(source, key, hand_over_percent, &(refuse_orders_percent..=*PERCENT.end()))?;
+        in_range(source, "logs.hot_limit_mib", self.hot_limit_mib, &HOT_MIB)?;
+        let hot = HotPlace {
+            directory: non_empty_path(source, "logs.hot_directory", self.hot_directory)?,
+            limit_bytes: (self.hot_limit_mib << 20) / 2,
+        };
         Ok(Logs {
             directory: non_empty_path(source, "logs.directory", directory)?,
             command_segment_bytes: command_segment_mib << 20,
             event_segment_bytes: event_segment_mib << 20,
             durability,
+            hot,
             refuse_orders_percent,
             hand_over_percent,
         })

@@ -37,6 +37,8 @@ pub struct EngineAgent {
     engine: Engine,
     commands: Reader,
     events: Writer,
+    /// Whether the last duty cycles have begun, which wait for the disk instead of pausing.
+    is_stopping: bool,
     // The remaining fields are those of `EngineParts`.
     state_hashes: Producer,
     /// The last sample that was proposed, or that was taken before the stage opened.
@@ -128,6 +130,7 @@ impl EngineAgent {
             engine,
             commands,
             events,
+            is_stopping: false,
             state_hashes,
             alarm,
             progress,
@@ -169,25 +172,33 @@ impl Agent for EngineAgent {
         Ok(frames)
     }
 
+    fn before_last_cycles(&mut self) -> Result<(), AgentError> {
+        self.is_stopping = true;
+        Ok(())
+    }
+
     fn on_close(&mut self) -> Result<(), AgentError> {
         self.publish_counters();
         info!(counters = ?self.engine.counters(), "engine closed");
         if let Some(on_close) = self.on_close.take() {
             on_close(&self.engine);
         }
-        Ok(())
+        Ok(self.events.sync_hot_segments()?)
     }
 }
 
 /// The steps of the duty cycle.
 impl EngineAgent {
     /// Applies committed command frames until there is none or the cycle's budget is spent, and
-    /// returns their number.
+    /// returns their number. It pauses while the disk is too far behind the event log.
     #[inline]
     fn apply_committed_frames(&mut self) -> WorkResult {
         let budget_end = self.total_cost() + EVENTS_PER_CYCLE;
         let mut frames = 0;
-        while frames < FRAMES_PER_CYCLE_MAX && self.total_cost() < budget_end {
+        while frames < FRAMES_PER_CYCLE_MAX
+            && self.total_cost() < budget_end
+            && (self.events.has_room() || self.is_stopping)
+        {
             let Some(frame) = self.commands.next_frame()? else { break };
             if self.tracer.is_in(Step::Sequenced, frame.header.index) {
                 self.tracer.reach(Step::Committed);

@@ -168,6 +168,28 @@ pub enum StoreError {
         /// The journal.
         path: PathBuf,
     },
+    /// The hot segments of a running node have lost their names.
+    #[error(
+        "the hot segments of the log in {} were removed while the node ran, so other programs could \
+         not read it. The node has stopped, and its files have the whole log: start it again. If \
+         systemd's RemoveIPC has emptied /dev/shm at a logout, run the node as a system user, or \
+         set logs.hot_directory to another tmpfs", path.display()
+    )]
+    HotRemoved {
+        /// The log's directory.
+        path: PathBuf,
+    },
+    /// The end of the log is only in the hot segments of a node that was killed.
+    #[error(
+        "the log in {} is on the disk only up to position {durable}, and its node has ended without \
+         writing the rest: start the node", path.display()
+    )]
+    WriterDied {
+        /// The log's directory.
+        path: PathBuf,
+        /// The log's durable position.
+        durable: Position,
+    },
     /// The command log is empty, but the control file says that it was durable.
     #[error(
         "the log in {} is empty, but according to the control file it was durable up to position \

@@ -16,10 +16,10 @@ use rialto_protocol::types::{
     SEGMENT_HEADER_BYTES,
 };
 
-use crate::log::loading::Pages;
 use crate::log::{Log, LogSegment, checked_header, frame_end, payload_lines, payload_start};
 use crate::{
-    Durability, Frame, Journal, JournalOptions, Options, Reader, Recovered, StoreError, Writer,
+    Durability, Frame, HotPlace, Journal, JournalOptions, Options, Reader, Recovered, StoreError,
+    Writer,
 };
 
 /// The writer of a log that can be read by index.
@@ -258,6 +258,15 @@ impl IndexedWriter {
         &mut self.writer
     }
 
+    /// As [`Writer::use_hot_segments`].
+    ///
+    /// # Errors
+    /// As there.
+    pub fn use_hot_segments(&mut self, place: &HotPlace) -> Result<(), StoreError> {
+        self.segments.fill_with(OnceLock::new);
+        self.writer.use_hot_segments(place)
+    }
+
     /// Opens the log's journal, as [`Journal::open`].
     ///
     /// # Errors
@@ -303,10 +312,8 @@ impl IndexedWriter {
 
     /// The segment with `bytes` bytes from `start` on, if the disk can read them.
     fn load(&self, start: Position, bytes: u64) -> Option<&LogSegment> {
-        let is_recent = start.plus(RECENT_BYTES) >= self.writer.committed();
-        let pages = if is_recent { Pages::Recent } else { Pages::Old };
         let segment = self.segment(start)?;
-        self.report_if_damaged(start, segment.load(&self.writer.log, start, bytes, pages))?;
+        self.report_if_damaged(start, segment.load(&self.writer.log, start, bytes))?;
         Some(segment)
     }
 
@@ -373,9 +380,6 @@ const SPACING: u64 = 64;
 const MARKS_MAX: usize = 4 << 20;
 /// Number of headers in memory: all that consensus reads without its read-ahead.
 const RECENT_MAX: usize = 6_144;
-/// Frames from this far before the commit position on are read without a system call. Only a host
-/// that catches up asks for older ones, and no commit waits for those.
-const RECENT_BYTES: u64 = 128 << 10;
 
 impl FrameStarts {
     fn after(beginning: &FrameChain) -> Self {

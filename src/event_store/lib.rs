@@ -11,7 +11,7 @@
 //! | `indexed` | the writer of a cluster's command log, which finds frames by index |
 //! | `log` | the mapped segments that writer and readers share, from preparation to retirement |
 //! | `journal` | makes commands durable before their commit |
-//! | `durability` | syncs of the segments |
+//! | `durability` | writes hot segments to the disk, and syncs them |
 //! | `examination` | what a start finds: whether a stopped node's files have all confirmed commands |
 //! | `integrity` | finds the end of a log; checks and repairs |
 //! | `node_state` | control file, identity and snapshots |
@@ -63,9 +63,9 @@ pub use copies::copy::{LogCopy, LogRange, OpenRange};
 pub use copies::manifest;
 pub use copies::stream::{FrameStream, Frames};
 pub use copies::walk::{Cause, Causes, LogWalk, Passed, WalkError, WalkStart};
-pub use durability::background::BackgroundSyncParts;
-pub use durability::background::{BackgroundSync, Watermark};
-pub use durability::rewriting::{sync_committed, write_again};
+pub use durability::left_behind::write_out;
+pub use durability::rewriting::write_again;
+pub use durability::syncing::{HotStatistics, Watermark, sync_committed};
 pub use error::{Damage, StoreError};
 pub use examination::{Examination, Finding, StoppedLog, examine, has_kept_memory};
 pub use following::cursor::{Cursor, Place};
@@ -94,5 +94,6 @@ pub use node_state::snapshots::{SNAPSHOTS_KEPT, SnapshotFileError, SnapshotMark,
 pub use reader::{Frame, LogRecord, Reader, Records};
 pub use records::limits::venue_limits;
 pub use records::{difference, fields, trades};
+pub use rialto_runtime::sys::log_memory::HotPlace;
 pub use rialto_runtime::sys::log_positions::WriterState;
 pub use writer::{Durability, Options, Writer, check_space};

@@ -20,12 +20,10 @@ use rialto_runtime::sys::file::DirectoryLock;
 use rialto_runtime::sys::log_memory::LogMemory;
 
 use crate::integrity::recovery::{expectation_by_journal, find_end};
-use crate::log::loading::Pages;
 use crate::log::{Log, LogSegment, SegmentError, format_of, frame_end, payload_start};
 use crate::{Damage, LogKind, StoreError, WriterState};
 
-/// Frames within this many bytes of the commit position are fresh. Older ones may have left the
-/// page cache.
+/// A stage skips the checksums of frames within this many bytes of the commit position.
 const FRESH_BYTES: u64 = 16 << 20;
 
 /// A position in a log, with access to everything before the commit position.
@@ -47,11 +45,6 @@ pub struct Reader {
     /// Whether the reader is in the writer's process, and was at the commit position after the last
     /// payload that it checked. It then skips the checksums of fresh frames.
     is_tailing: bool,
-    /// Whether the reader has reached the commit position since its last seek. Fresh frames are
-    /// then in memory, and are read without the system call that finds unreadable sectors.
-    has_caught_up: bool,
-    /// See [`Reader::assume_recent_from`].
-    recent: Position,
 }
 
 /// A committed frame.
@@ -123,21 +116,7 @@ impl Reader {
             records: RecordStarts::default(),
             proven: Some(chain),
             is_tailing: false,
-            has_caught_up: false,
-            recent: Position(u64::MAX),
         }
-    }
-
-    /// Says that the frames from `position` on were written a moment ago. They are then looked up
-    /// without the system call that finds unreadable sectors.
-    #[doc(hidden)]
-    pub const fn assume_recent_from(&mut self, position: Position) {
-        self.recent = position;
-    }
-
-    /// The age of the pages at `at`, for a lookup or a seek.
-    fn pages(&self, at: Position) -> Pages {
-        if at >= self.recent { Pages::Recent } else { Pages::Old }
     }
 
     /// The next committed frame, or `None` if there is none yet.
@@ -160,7 +139,8 @@ impl Reader {
     ) -> Result<Option<Frame<'_>>, StoreError> {
         let committed = self.log.committed();
         if self.end >= committed {
-            self.has_caught_up = true;
+            // A reader that has caught up must not keep the segment of its last lookup from reuse.
+            self.looked_up.take_if(|segment| segment.memory.is_stale());
             return Ok(None);
         }
         self.read_frame_if(committed, wanted)
@@ -174,13 +154,12 @@ impl Reader {
     ) -> Result<Option<Frame<'_>>, StoreError> {
         let start = self.log.next_start(self.end);
         let is_fresh = start.plus(FRESH_BYTES) >= committed;
-        let is_trusted = self.is_tailing && is_fresh;
-        let pages = if self.has_caught_up && is_fresh { Pages::Recent } else { Pages::Old };
-        let segment = hold(&self.log, &mut self.following, start, pages)?;
+        let segment = hold(&self.log, &mut self.following, start)?;
+        let is_trusted = self.is_tailing && is_fresh && segment.memory.is_resident();
         let trusted = if is_trusted { segment.unchecked_frame(start) } else { None };
         let frame = match trusted {
             Some(frame) => frame,
-            None => frame_at(&self.log, segment, start, pages)?,
+            None => frame_at(&self.log, segment, start)?,
         };
         if !wanted(&frame) {
             return Ok(None);
@@ -197,7 +176,6 @@ impl Reader {
 
         // The reader moves last, so that a frame that has failed a check stays the next one.
         self.end = frame.end();
-        self.has_caught_up |= self.end >= committed;
         Ok(Some(frame))
     }
 
@@ -213,13 +191,11 @@ impl Reader {
         }
         self.forget_progress();
         if to == committed {
-            self.has_caught_up = true;
             self.end = to;
             return Ok(());
         }
-        let pages = self.pages(to);
-        let segment = hold(&self.log, &mut self.following, to, pages)?;
-        self.end = match first_after(&self.log, segment, to, pages)? {
+        let segment = hold(&self.log, &mut self.following, to)?;
+        self.end = match first_after(&self.log, segment, to)? {
             Some(frame) => frame.header.start,
             // `to` is in the unused space at the end of the segment.
             None => Position((segment.memory.number() + 1) * self.log.memory.segment_bytes()),
@@ -238,13 +214,13 @@ impl Reader {
         if start >= self.committed() {
             return false;
         }
-        let Ok(segment) = hold(&self.log, &mut self.following, start, Pages::Old) else {
+        let Ok(segment) = hold(&self.log, &mut self.following, start) else {
             return false;
         };
         // The header alone comes first: `frame_at` would report a wrong position as damage.
-        let next = segment.header(&self.log, start, Pages::Old);
+        let next = segment.header(&self.log, start);
         let follows = next.is_ok_and(|next| next.previous_hash == hash);
-        if !follows || frame_at(&self.log, segment, start, Pages::Old).is_err() {
+        if !follows || frame_at(&self.log, segment, start).is_err() {
             return false;
         }
         self.end = end;
@@ -256,7 +232,6 @@ impl Reader {
     const fn forget_progress(&mut self) {
         self.proven = None;
         self.is_tailing = false;
-        self.has_caught_up = false;
     }
 
     /// Moves to the record with `sequence`: the next frame is the one that contains it. Use the
@@ -279,8 +254,8 @@ impl Reader {
         let mut next = beginning.next_sequence;
         let mut start = self.log.first_start(number);
         while start < committed {
-            let segment = hold(&self.log, &mut self.following, start, Pages::Old)?;
-            let frame = frame_at(&self.log, segment, start, Pages::Old)?;
+            let segment = hold(&self.log, &mut self.following, start)?;
+            let frame = frame_at(&self.log, segment, start)?;
             next = frame.header.first_sequence + u64::from(frame.header.count);
             if sequence < next {
                 self.end = start;
@@ -352,8 +327,8 @@ impl Reader {
         while low < high {
             let middle = low + (high - low) / 2;
             let start = self.log.first_start(middle);
-            let segment = hold(&self.log, &mut self.looked_up, start, Pages::Old)?;
-            if predicate(frame_at(&self.log, segment, start, Pages::Old)?.header) {
+            let segment = hold(&self.log, &mut self.looked_up, start)?;
+            if predicate(frame_at(&self.log, segment, start)?.header) {
                 high = middle;
             } else {
                 low = middle + 1;
@@ -371,7 +346,20 @@ impl Reader {
     /// The beginning of the segment that contains `position`.
     #[must_use]
     pub fn segment_start(&self, position: Position) -> Position {
-        Position(position.0 - position.0 % self.segment_bytes())
+        self.log.segment_start(position)
+    }
+
+    /// Gives up the reader's mappings; its next read maps them again. A reader that pauses for long
+    /// calls this, because the node cannot reuse the memory of a segment that is mapped.
+    pub fn release_segments(&mut self) {
+        self.following = None;
+        self.looked_up = None;
+    }
+
+    /// As [`Reader::release_segments`], but only those whose memory the node wants back.
+    pub fn release_stale_segments(&mut self) {
+        self.following.take_if(|segment| segment.memory.is_stale());
+        self.looked_up.take_if(|segment| segment.memory.is_stale());
     }
 
     /// The path of segment `number`.
@@ -435,8 +423,7 @@ impl Reader {
     /// # Errors
     /// [`StoreError::NotCommitted`], [`StoreError::NoRecord`], or as [`Reader::next_frame`].
     pub fn record_at(&mut self, position: Position) -> Result<LogRecord<'_>, StoreError> {
-        let pages = self.pages(position);
-        let frame = look_up(&self.log, &mut self.looked_up, position, pages)?;
+        let frame = look_up(&self.log, &mut self.looked_up, position)?;
         if !self.records.is_of(&frame) {
             check_payload(&self.log, &frame)?;
             self.records = RecordStarts::of(&frame);
@@ -449,8 +436,7 @@ impl Reader {
     /// # Errors
     /// As [`Reader::record_at`].
     pub fn frame_containing(&mut self, position: Position) -> Result<Frame<'_>, StoreError> {
-        let pages = self.pages(position);
-        let frame = look_up(&self.log, &mut self.looked_up, position, pages)?;
+        let frame = look_up(&self.log, &mut self.looked_up, position)?;
         check_payload(&self.log, &frame)?;
         Ok(frame)
     }
@@ -600,23 +586,22 @@ pub(crate) fn hold<'a>(
     log: &Log,
     held: &'a mut Option<LogSegment>,
     at: Position,
-    pages: Pages,
 ) -> Result<&'a LogSegment, StoreError> {
     let number = log.segment_number(at);
-    if held.as_ref().is_none_or(|segment| segment.memory.number() != number) {
+    if held.as_ref().is_none_or(|it| it.memory.number() != number || it.memory.is_stale()) {
         // The old segment is released first, because a repair may be awaited for long.
         *held = None;
-        *held = Some(map_segment(log, at, pages)?);
+        *held = Some(map_segment(log, at)?);
     }
     Ok(held.as_ref().expect("it was just set"))
 }
 
 /// Maps the segment that contains `at`, again and again while a repair can be awaited.
 #[cold]
-fn map_segment(log: &Log, at: Position, pages: Pages) -> Result<LogSegment, StoreError> {
+fn map_segment(log: &Log, at: Position) -> Result<LogSegment, StoreError> {
     let number = log.segment_number(at);
     loop {
-        match log.segment(number, pages) {
+        match log.segment(number) {
             Ok(segment) => return Ok(segment),
             Err(SegmentError::Damage(damage)) => log.await_repair(at, damage)?,
             Err(SegmentError::Retired) => return Err(log.retired(at)),
@@ -632,14 +617,13 @@ fn look_up<'a>(
     log: &Log,
     held: &'a mut Option<LogSegment>,
     position: Position,
-    pages: Pages,
 ) -> Result<Frame<'a>, StoreError> {
     let committed = log.committed();
     if position >= committed {
         return Err(StoreError::NotCommitted { position, committed });
     }
-    let segment = hold(log, held, position, pages)?;
-    first_after(log, segment, position, pages)?
+    let segment = hold(log, held, position)?;
+    first_after(log, segment, position)?
         .filter(|frame| frame.header.start <= position)
         .ok_or(StoreError::NoRecord { position })
 }
@@ -650,11 +634,10 @@ pub(crate) fn frame_at<'a>(
     log: &Log,
     segment: &'a LogSegment,
     start: Position,
-    pages: Pages,
 ) -> Result<Frame<'a>, StoreError> {
     loop {
-        let frame = segment.header(log, start, pages).and_then(|header| {
-            let payload = segment.payload(log, header, pages)?;
+        let frame = segment.header(log, start).and_then(|header| {
+            let payload = segment.payload(log, header)?;
             Ok(Frame { header, payload })
         });
         match frame {
@@ -701,11 +684,10 @@ fn first_after<'a>(
     log: &Log,
     segment: &'a LogSegment,
     at: Position,
-    pages: Pages,
 ) -> Result<Option<Frame<'a>>, StoreError> {
     let mut start = segment.hints.at_or_before(at);
     while log.segment_number(start) == segment.memory.number() {
-        let frame = frame_at(log, segment, start, pages)?;
+        let frame = frame_at(log, segment, start)?;
         if at < frame.end() {
             return Ok(Some(frame));
         }

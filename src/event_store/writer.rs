@@ -12,20 +12,26 @@ use std::path::Path;
 use std::sync::Arc;
 
 use rialto_protocol::types::{
-    Cause, FRAME_PAYLOAD_LINES_MAX, FrameChain, FrameHeader, FrameKind, FrameSink, LINE_BYTES,
-    Line, Position, chain_hash,
+    Cause, FRAME_BYTES_MAX, FRAME_PAYLOAD_LINES_MAX, FrameChain, FrameHeader, FrameKind, FrameSink,
+    LINE_BYTES, Line, Position, chain_hash,
 };
 use rialto_runtime::sys::file::DirectoryLock;
-use rialto_runtime::sys::log_memory::{AppendedLines, LogWriter, Segment, segment_path};
+use rialto_runtime::sys::log_memory::{
+    AppendedLines, HotPlace, HotSegments, LogWriter, Pace, Segment, segment_path,
+};
 use rialto_runtime::sys::log_positions::{POSITIONS_BYTES, POSITIONS_FILE, committed_in_this_boot};
 use rialto_runtime::sys::{file, sectors};
+use tracing::warn;
 use zerocopy::{FromBytes, IntoBytes};
 
+use crate::durability::behind::{Behind, BehindThread};
+use crate::durability::left_behind::write_out;
 use crate::integrity::recovery::{
     CHECKED_AGAIN_BYTES, Expectation, Landmark, Recovered, keep_after, may_continue, recover,
 };
+use crate::journal::random;
 use crate::log::loading::unreadable_blocks;
-use crate::log::preparer::{Preparer, prepare};
+use crate::log::preparer::{Preparer, Source, prepare_file};
 use crate::log::retirement::{Retirement, discard_left};
 use crate::log::segment::is_segment_size;
 use crate::log::{
@@ -107,6 +113,9 @@ pub enum Durability {
 /// from about 300 ns to 230 ns.
 const PREFETCH_LINES: usize = 12;
 
+/// [`Writer::has_room`] promises this much, which is more than an ordinary duty cycle appends.
+const ROOM_BYTES: u64 = 6 * FRAME_BYTES_MAX;
+
 /// No frame starts here, because a segment begins with its header.
 const NO_ROOM: Position = Position(0);
 
@@ -130,9 +139,12 @@ pub struct Writer {
     synced: Position,
     /// See [`Writer::found_whole`].
     whole: Position,
-    // Declared before `memory`, because its thread must end before the lock in `memory` is
+    retirement: Retirement,
+    // Declared before `memory`, because their threads must end before the lock in `memory` is
     // released.
     preparer: Preparer,
+    /// Only with hot segments.
+    behind_thread: Option<BehindThread>,
     memory: LogWriter,
 }
 
@@ -165,6 +177,7 @@ impl Writer {
             return Err(StoreError::SegmentSizeRange { bytes: segment_bytes });
         }
         file::create_directory(directory).map_err(StoreError::io("create", directory))?;
+        write_out(directory, 0)?;
         let lock = DirectoryLock::exclusive(directory)
             .map_err(StoreError::io("lock", directory))?
             .ok_or_else(|| StoreError::Locked { path: directory.to_owned() })?;
@@ -201,7 +214,9 @@ impl Writer {
         let log = Arc::new(log);
         // `resume` removes the segments after the end, so the preparer must start after it.
         let segment = resume(&log, &mut memory, &recovered)?;
-        let preparer = Preparer::start(&log, segment.clone())?;
+        let retirement = Retirement::default();
+        let files = Source::Files { retirement: retirement.clone(), held: vec![segment.clone()] };
+        let preparer = Preparer::start(&log, segment.memory.number(), files)?;
         let writer = Self {
             chain: recovered.chain,
             segment,
@@ -210,10 +225,62 @@ impl Writer {
             room: NO_ROOM,
             synced: options.durable,
             whole: whole.end,
+            retirement,
             preparer,
+            behind_thread: None,
             memory,
         };
         Ok((writer, recovered))
+    }
+
+    /// From now on appends to hot segments in `place`, which a thread writes to the log's files.
+    /// Without them, each append touches new pages of a mapped file. A log in memory needs none.
+    ///
+    /// Call this before the first append, from a thread that is not pinned.
+    ///
+    /// # Errors
+    /// [`StoreError::Unsynced`], [`StoreError::NoSpace`], or an error of the operating system. This
+    /// writer can then no longer be used.
+    ///
+    /// # Panics
+    /// If it is called twice.
+    pub fn use_hot_segments(&mut self, place: &HotPlace) -> Result<(), StoreError> {
+        if self.log.memory.is_volatile() {
+            return Ok(());
+        }
+        self.preparer.stop();
+        // Older events can be derived again, and may fill thousands of files that a start syncs
+        // all at once.
+        match self.log.kind {
+            LogKind::Commands => self.sync()?,
+            LogKind::Events => self.sync_segment()?,
+        }
+
+        let number = self.segment.memory.number();
+        let (hot, segment) = HotSegments::start(&mut self.memory, place, number, random())
+            .map_err(StoreError::io("make hot segments for", self.log.memory.directory()))?;
+        self.segment = self.log.segment_of(segment);
+        let behind = Arc::new(Behind::new(&self.log, self.memory.appended_lines()));
+        self.log.behind.set(Arc::clone(&behind)).expect("hot segments begin only once");
+        self.preparer = Preparer::start(&self.log, number, Source::Hot(Box::new(hot)))?;
+        self.behind_thread = Some(BehindThread::start(&self.log, &behind, self.retirement())?);
+        Ok(())
+    }
+
+    /// Makes all frames in hot segments durable, if the log has any. Blocks until the disk has them.
+    ///
+    /// # Errors
+    /// As [`Writer::sync`].
+    pub fn sync_hot_segments(&mut self) -> Result<(), StoreError> {
+        self.log.behind.get().map_or(Ok(()), |behind| behind.sync_to(self.chain.end))
+    }
+
+    /// Whether some more frames can be appended without a wait. Otherwise the disk is so far behind
+    /// that the hot segments are at their limit, and a caller that has other duties pauses.
+    #[inline]
+    #[must_use]
+    pub fn has_room(&self) -> bool {
+        self.chain.end.plus(ROOM_BYTES) < self.preparer.ready_end()
     }
 
     /// Appends a frame that was sealed after the last one. Readers do not see it before it is
@@ -318,7 +385,8 @@ impl Writer {
 
     /// Removes the frames after `to`, none of which is committed; `removed` has their headers.
     /// Frames are overwritten from the last to the first, so that a process that dies in between
-    /// leaves no frame after a gap. With [`Durability::Disk`] the cut is durable on return.
+    /// leaves no frame after a gap. With hot segments or [`Durability::Disk`] the cut is durable on
+    /// return.
     ///
     /// # Errors
     /// An error of the operating system. This writer can then no longer be used.
@@ -332,6 +400,21 @@ impl Writer {
         durability: Durability,
     ) -> Result<(), StoreError> {
         assert!(to.end >= self.committed(), "a cut at {}, before the commit position", to.end);
+        match self.log.behind.get().cloned() {
+            Some(behind) => {
+                behind.cut(to.end, || self.erase_after(to, removed, Durability::Memory))
+            }
+            None => self.erase_after(to, removed, durability),
+        }
+    }
+
+    /// The part of [`Writer::cut`] in the mapped segments.
+    fn erase_after(
+        &mut self,
+        to: FrameChain,
+        removed: &[FrameHeader],
+        durability: Durability,
+    ) -> Result<(), StoreError> {
         self.synced = self.synced.min(to.end);
         self.room = NO_ROOM;
         for header in removed.iter().rev() {
@@ -435,19 +518,7 @@ impl Writer {
     /// An error of the operating system. It is then unknown what is durable, and the node should
     /// stop.
     pub fn sync(&mut self) -> Result<(), StoreError> {
-        let current = self.segment.memory.number();
-        // Read anew each time, because the preparer's thread may retire segments during this call.
-        let first_kept = || self.log.segment_number(self.log.beginning().end);
-        let first_unsynced = self.log.segment_number(self.synced).max(first_kept());
-        for number in first_unsynced..current {
-            let path = self.log.segment_path(number);
-            if let Err(error) = File::open(&path).and_then(|file| file.sync_data())
-                && number >= first_kept()
-            {
-                return Err(StoreError::unsynced(&path)(error));
-            }
-        }
-        self.sync_segment()?;
+        self.reader().sync_between(self.synced, self.chain.end)?;
         self.synced = self.chain.end;
         Ok(())
     }
@@ -462,19 +533,26 @@ impl Writer {
     /// A handle to release the log's oldest segments.
     #[must_use]
     pub fn retirement(&self) -> Retirement {
-        self.preparer.retirement()
-    }
-
-    /// Lets a log on a disk prepare more than one segment ahead while it fills one in less than
-    /// five seconds: at most 256 MiB, and only while the disk stays below `disk_percent_max`.
-    pub fn prepare_more_segments(&self, disk_percent_max: u8) {
-        self.preparer.allow_more(disk_percent_max);
+        self.retirement.clone()
     }
 
     /// Number of appends that had to wait for their segment to be prepared.
     #[must_use]
     pub const fn segments_late(&self) -> u64 {
         self.preparer.late()
+    }
+}
+
+impl Drop for Writer {
+    /// Leaves the whole log in its files. If the disk fails, the hot segments stay, as after a kill.
+    fn drop(&mut self) {
+        self.preparer.stop();
+        self.behind_thread = None;
+        if let Some(behind) = self.log.behind.get().filter(|_| !std::thread::panicking())
+            && let Err(error) = behind.finish()
+        {
+            warn!(%error, "the hot segments stay for the next start");
+        }
     }
 }
 
@@ -597,7 +675,7 @@ fn resume(
         }
     }
     if end == Position::FIRST {
-        return prepare(log, 0);
+        return prepare_file(log, 0, Pace::AtOnce);
     }
     let path = log.segment_path(last);
     let segment = memory

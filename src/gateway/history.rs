@@ -1,5 +1,5 @@
 //! Keeps replays from making orders wait for the disk. The gateway's thread reads only the last
-//! second of the event log, which is in the page cache. A history thread reads all older events.
+//! second of the event log, as far as it is in memory. A history thread reads all older events.
 
 use std::io;
 use std::time::{Duration, Instant};
@@ -61,6 +61,9 @@ impl History {
             while outcome.is_ok() && replay.needs().is_some() && began.elapsed() < TIME_SLICE {
                 *outcome = replay.step(&mut log);
             }
+            if replay.needs().is_none() {
+                log.release_segments();
+            }
         };
         self.worker = Some(Worker::start("history", work)?);
         Ok(())
@@ -73,13 +76,14 @@ impl History {
             self.horizon = self.horizon.max(self.next_horizon);
             self.next_horizon = end;
             self.next_horizon_at = now.after(RECENT);
-            self.log.assume_recent_from(self.horizon);
+            self.log.release_stale_segments();
         }
     }
 
     /// Whether the replay's next step is for the history thread.
     pub(super) fn is_cold(&self, replay: &Replay) -> bool {
-        self.worker.is_some() && replay.needs().is_some_and(|position| position < self.horizon)
+        let is_old = |position| position < self.horizon.max(self.log.hot_start());
+        self.worker.is_some() && replay.needs().is_some_and(is_old)
     }
 
     /// Lets the history thread continue a replay that [`History::is_cold`].

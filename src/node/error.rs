@@ -257,7 +257,10 @@ impl NodeError {
 
     /// Whether a node that stops with this error has still made its whole log durable.
     pub(crate) const fn is_orderly(&self) -> bool {
-        matches!(self, Self::Store(StoreError::JournalReplaced { .. }))
+        matches!(
+            self,
+            Self::Store(StoreError::JournalReplaced { .. } | StoreError::HotRemoved { .. })
+        )
     }
 
     /// Adds the remedy of a lone node, which no other host repairs, to damage of its command log.

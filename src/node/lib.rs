@@ -298,8 +298,7 @@ impl Node {
             // The kernel reports a failed sync only once, so it is recorded for the next start.
             let failed = |failed| FailedSyncs { commands: true, ..failed };
             if let Err(error) = self.periodic.control.note_failed_syncs(failed) {
-                error!(%error, "cannot record in the control file that a sync of the command log \
-                                failed");
+                error!(%error, "cannot record in the control file that a sync of a log failed");
             }
         }
         // Without its journal, only an orderly stop tells the next start that the log is whole.

@@ -22,6 +22,7 @@ use crate::administration::key_ring::KeyRing;
 use crate::administration::reload::Reload;
 use crate::cluster::Role;
 use crate::monitoring::health::{Health, Seen};
+use crate::monitoring::hot::HotReport;
 use crate::monitoring::journal::JournalReport;
 use crate::monitoring::observing::Observing;
 use crate::monitoring::pins::PinWatch;
@@ -69,6 +70,7 @@ pub(crate) struct PeriodicWork {
     // The reports of the node about itself.
     pub(crate) health: Health,
     journal: JournalReport,
+    hot: HotReport,
     pins: PinWatch,
     /// Has the errors that were logged.
     errors: ErrorsFile,
@@ -93,13 +95,15 @@ impl PeriodicWork {
         booted: &mut Booted,
         has_market_file: bool,
     ) -> Result<Self, NodeError> {
-        let key_ring = KeyRing::new(config, &booted.cluster_key, booted.engine.engine())?;
+        let key_ring =
+            KeyRing::new(config, &booted.cluster_key, booted.engine.engine(), &booted.commands)?;
         // Before the watchdog, whose probes carry the identity that this step finds.
         let exchange = Exchange::new(config, booted)?;
         let health = Health::start(config, booted)?;
         let reload = Reload::new(config, booted);
         let ready = booted.counters.block("node", &["ready"]);
         let journal = JournalReport::new(booted.journal.clone(), &mut booted.counters);
+        let hot = HotReport::new(&mut booted.counters);
         let pins = PinWatch::new(&mut booted.counters);
         let mut access = None;
         if let Some(service) = config.service() {
@@ -130,6 +134,7 @@ impl PeriodicWork {
             observing: config.service().is_none().then(|| Observing::new(directory.clone())),
             health,
             journal,
+            hot,
             pins,
             errors: ErrorsFile::new(directory),
             ready,
@@ -204,6 +209,7 @@ impl PeriodicWork {
         }
         pipeline.duty_cycles.poll();
         self.journal.poll(steady_time());
+        self.hot.poll(&self.commands, &self.events);
         self.pins.poll(steady_time());
         self.errors.look();
         if let Some(observing) = &mut self.observing {

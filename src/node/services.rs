@@ -111,8 +111,7 @@ impl PreparedServices {
     ) -> Result<Services, NodeError> {
         let handler = Handler::start(config, &periodic.requests);
         let scrub = self.scrub.start()?;
-        let background =
-            self.background.map(|parts| Background::start(config, parts)).transpose()?;
+        let background = self.background.map(Background::start).transpose()?;
         let retention = self.retention.map(|parts| Retention::start(config, parts)).transpose()?;
         let mut feed_recovery = FeedRecovery::default();
         if let Some(FeedRecoveryParts { events, published }) = self.feed_recovery {
@@ -154,7 +153,8 @@ fn background_parts(booted: &mut Booted) -> Option<BackgroundParts> {
         journal: booted.journal.clone()?,
         durability_switch: booted.sequencing.durability_switch().cloned(),
         durable: Watermark { position: known.durable, sequence: known.durable_sequence.max(1) },
-        writers_reader: booted.commands.clone(),
+        commands: booted.commands.clone(),
+        events: booted.events.clone(),
         control: booted.control.clone(),
         published,
     })
@@ -200,7 +200,7 @@ impl Services {
         self.address_lease = None;
     }
 
-    /// Whether the command log can no longer be made durable. The other services never stop the node.
+    /// Whether a log can no longer be made durable. The other services never stop the node.
     pub(crate) fn has_failed(&self) -> bool {
         self.background.as_ref().is_some_and(Background::has_failed)
     }
@@ -208,7 +208,7 @@ impl Services {
     /// Stops all services, after the stages.
     ///
     /// # Errors
-    /// A sync of the command log has failed.
+    /// A sync of a log has failed.
     pub(crate) fn stop(mut self) -> Result<(), NodeError> {
         drop(self.handler);
         drop(self.scrub);

@@ -162,7 +162,8 @@ impl Sequencer {
     /// rings.
     #[inline]
     fn has_room(&self) -> bool {
-        self.journal.as_ref().is_none_or(|journal| journal.has_room(self.log.chain().end))
+        (self.log.has_room() || self.is_stopping)
+            && self.journal.as_ref().is_none_or(|journal| journal.has_room(self.log.chain().end))
     }
 
     /// Appends the waiting commands in at most [`FRAMES_PER_CYCLE_MAX`] frames, and returns the

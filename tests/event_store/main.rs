@@ -2,12 +2,11 @@
 
 #![allow(clippy::unwrap_used, clippy::print_stdout)]
 
-mod background;
 mod crash;
 mod cutting;
 mod damage;
 mod following;
-mod preparing;
+mod hot;
 mod process;
 mod reading;
 mod repair;

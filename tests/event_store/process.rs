@@ -10,9 +10,12 @@ use std::process::{Command, Stdio};
 use std::thread;
 use std::time::Duration;
 
-use rialto::event_store::{Landmark, Reader, SnapshotMark, Snapshots, StoreError, WriterState};
+use rialto::event_store::{
+    Landmark, Reader, SnapshotMark, Snapshots, StoreError, Writer, WriterState,
+};
 use rialto::types::{FrameChain, Position};
 
+use super::hot::place;
 use super::{SEGMENT, Scratch, append, commit, commit_all, new_log, next_frame, open, record};
 
 const PART: &str = "RIALTO_STORE_TEST_PART";
@@ -25,8 +28,13 @@ fn child() {
     let directory = std::env::var(DIRECTORY).unwrap();
     let directory = Path::new(&directory);
     match part.as_str() {
-        "append until killed" => append_until_killed(directory, u64::MAX),
-        "retire until killed" => append_until_killed(directory, SEGMENT),
+        "append until killed" => append_until_killed(open(directory).unwrap().0, u64::MAX),
+        "retire until killed" => append_until_killed(open(directory).unwrap().0, SEGMENT),
+        "append to hot segments until killed" => {
+            let (mut writer, _) = open(directory).unwrap();
+            writer.use_hot_segments(&place(Path::new("/dev/shm"), 0)).unwrap();
+            append_until_killed(writer, u64::MAX);
+        }
         "read" => read(directory),
         "fill the disk" => fill_the_disk(directory),
         "fill the disk of snapshots" => fill_the_disk_of_snapshots(directory),
@@ -48,6 +56,13 @@ fn every_acknowledged_frame_survives_a_killed_process() {
     let scratch = Scratch::on_disk();
     killed_under_load("append until killed", &scratch, 50);
     assert!(scratch.segment(0).exists());
+}
+
+#[test]
+fn every_acknowledged_frame_survives_a_killed_process_with_hot_segments() {
+    let scratch = Scratch::on_disk();
+    killed_under_load("append to hot segments until killed", &scratch, 50);
+    assert!(scratch.segment(10).exists() && !scratch.0.join("hot").is_symlink());
 }
 
 #[test]
@@ -102,8 +117,7 @@ fn killed_under_load(part: &str, scratch: &Scratch, rounds: u64) {
     }
 }
 
-fn append_until_killed(directory: &Path, kept: u64) {
-    let (mut writer, _) = open(directory).unwrap();
+fn append_until_killed(mut writer: Writer, kept: u64) {
     let retirement = writer.retirement();
     let mut stdout = std::io::stdout();
     for frame in 0..1_000_000_u32 {

@@ -9,8 +9,8 @@ use std::thread;
 use std::time::Duration;
 
 use rialto::event_store::{
-    BackgroundSync, BackgroundSyncParts, Cursor, Known, Options, Place, Reader, RepairError,
-    Retention, StoreError, Watermark, Writer, is_blank_log, repair, survey, survey_knowing,
+    Cursor, Known, Options, Place, Reader, RepairError, Retention, StoreError, Watermark, Writer,
+    is_blank_log, repair, survey, survey_knowing,
 };
 use rialto::types::{Nanos, Position};
 
@@ -268,16 +268,9 @@ fn a_log_without_its_first_segments_is_synced_from_its_beginning() {
     writer.sync().unwrap();
     let (committed, begins) = (writer.committed(), writer.reader().beginning());
     let nothing = Watermark { position: Position::FIRST, sequence: 1 };
-    let mut behind = BackgroundSync::open(BackgroundSyncParts {
-        reader: Reader::open(&scratch.0).unwrap(),
-        durable: nothing,
-        writers_reader: None,
-    })
-    .unwrap();
     assert!(begins.end.0 == SEGMENT && begins.next_sequence > 1);
-    assert_eq!(behind.sync_all().unwrap().position, committed);
-    let reader = writer.reader();
-    reader.sync_segments(Position::FIRST, committed).unwrap();
+    let mut reader = Reader::open(&scratch.0).unwrap();
+    assert_eq!(reader.checkpoint(nothing, committed).unwrap().position, committed);
     assert_eq!(reader.segment_start(committed).0, committed.0 - committed.0 % SEGMENT);
     assert_eq!(reader.directory(), scratch.0);
 }

@@ -16,7 +16,7 @@ use crate::recovery::{control_of, durable_now, holds_order, lose_from};
 use crate::replay::{Replay, damage_at, read_log};
 use crate::snapshots::{snapshots_of, take_snapshot};
 
-/// A library that makes syncs of the command log and writes to its journal fail while the file
+/// A library that makes syncs of the log in `DISK_LOG` and writes to its journal fail while the file
 /// named in `DISK_FAILS` exists, and wait while that in `DISK_STALLS` does.
 const DISK: &str = r#"
 #define _GNU_SOURCE
@@ -43,28 +43,22 @@ static int is_in(int fd, const char *place) {
     return strstr(path, place) != NULL;
 }
 
-int msync(void *at, size_t length, int flags) {
-    static int (*next)(void *, size_t, int);
-    if (!next) next = dlsym(RTLD_NEXT, "msync");
-    return fails() ? -1 : next(at, length, flags);
-}
-
 int fdatasync(int fd) {
     static int (*next)(int);
     if (!next) next = dlsym(RTLD_NEXT, "fdatasync");
-    return is_in(fd, "/commands/") && fails() ? -1 : next(fd);
+    return is_in(fd, getenv("DISK_LOG")) && fails() ? -1 : next(fd);
 }
 
 int fsync(int fd) {
     static int (*next)(int);
     if (!next) next = dlsym(RTLD_NEXT, "fsync");
-    return is_in(fd, "/commands/") && fails() ? -1 : next(fd);
+    return is_in(fd, getenv("DISK_LOG")) && fails() ? -1 : next(fd);
 }
 
 ssize_t pwrite64(int fd, const void *bytes, size_t count, off64_t offset) {
     static ssize_t (*next)(int, const void *, size_t, off64_t);
     if (!next) next = dlsym(RTLD_NEXT, "pwrite64");
-    return is_in(fd, "/commands/journal") && fails() ? -1 : next(fd, bytes, count, offset);
+    return is_in(fd, getenv("DISK_LOG")) && is_in(fd, "/journal") && fails() ? -1 : next(fd, bytes, count, offset);
 }
 "#;
 
@@ -75,8 +69,13 @@ fn site(logs: Logs) -> (Site, PathBuf) {
     (site, fails)
 }
 
-/// Returns the files that make the disk fail and stall while they exist.
+/// Returns the files that make the disk of the command log fail and stall while they exist.
 pub(crate) fn give_bad_disk(site: &mut Site) -> [PathBuf; 2] {
+    give_bad_disk_for(site, "commands")
+}
+
+/// As [`give_bad_disk`], for the log in the directory with this name.
+pub(crate) fn give_bad_disk_for(site: &mut Site, log: &str) -> [PathBuf; 2] {
     let [source, library, fails, stalls] =
         ["disk.c", "disk.so", "fails", "stalls"].map(|name| site.disk.join(name));
     fs::write(&source, DISK).unwrap();
@@ -85,6 +84,7 @@ pub(crate) fn give_bad_disk(site: &mut Site) -> [PathBuf; 2] {
     assert!(compiler.status().unwrap().success());
     site.environment = vec![
         ("LD_PRELOAD", library),
+        ("DISK_LOG", format!("/{log}/").into()),
         ("DISK_FAILS", fails.clone()),
         ("DISK_STALLS", stalls.clone()),
     ];
@@ -235,7 +235,7 @@ fn both_logs_are_synced_before_a_snapshot_replaces_an_older_one() {
     let (snapshots, trace) = (site.logs.join("snapshots"), site.disk.join("trace"));
     let shadow = || {
         let mut strace = installed("strace", "strace");
-        strace.args(["-y", "-e", "trace=%file,mmap,msync,fsync", "-o"]).arg(&trace);
+        strace.args(["-y", "-e", "trace=%file,fdatasync", "-o"]).arg(&trace);
         strace.arg(rialto().get_program()).args(["log", "replay"]).arg(site.commands());
         run(strace.arg("--snapshot").arg(&snapshots).envs(site.environment.clone()))
     };
@@ -256,8 +256,8 @@ fn both_logs_are_synced_before_a_snapshot_replaces_an_older_one() {
     };
 
     shadow().must_succeed();
-    let (maps, syncs) = (|log| ["PROT_WRITE", log], ["msync", "= 0"]);
-    assert_calls(&[maps("/commands/0"), syncs, maps("/events/0"), syncs, renames, removes]);
+    let syncs = |log| ["fdatasync", log];
+    assert_calls(&[syncs("/commands/0"), syncs("/events/0"), renames, removes]);
     take_back();
 
     fs::write(&fails, "").unwrap();
@@ -265,7 +265,7 @@ fn both_logs_are_synced_before_a_snapshot_replaces_an_older_one() {
     assert_eq!(snapshots_of(site), old);
     fs::remove_file(fails).unwrap();
     shadow().must_succeed();
-    assert_calls(&[["O_DIRECT", "/events/0"], ["fsync", "/events/0"], renames, removes]);
+    assert_calls(&[syncs("/commands/0"), syncs("/events/0"), renames, removes]);
     take_back();
 
     // A start could not use the new snapshot, so the others stay.

@@ -9,7 +9,8 @@ use std::fs::{self, Permissions};
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 
-use rialto::event_store::{Control, ControlFile};
+use rialto::event_store::{Control, ControlFile, write_out};
+use rialto::sys::log_memory::remove_hot_segments;
 use rialto::types::{FrameHeader, Line, SessionId};
 use rialto_site::{Broker, Logs, Node, Random, Setup, Site, eventually, must_say, wait_for};
 
@@ -48,11 +49,12 @@ impl Files {
         }
     }
 
-    /// Replaces all files of a stopped node.
+    /// Replaces all files of a stopped node. The directories of the logs stay, because hot segments
+    /// belong to those.
     pub(crate) fn lay_out(&self, site: &Site) {
+        remove_hot_segments(&site.disk);
         for directory in DIRECTORIES {
-            fs::remove_dir_all(site.disk.join(directory)).unwrap();
-            fs::create_dir(site.disk.join(directory)).unwrap();
+            empty(&site.disk.join(directory), &[site.commands(), site.events()]);
         }
         for (path, bytes) in &self.0 {
             let path = site.disk.join(path);
@@ -88,6 +90,18 @@ impl Files {
                 }
                 at = next_page;
             }
+        }
+    }
+}
+
+/// Removes all that `directory` contains, except the directories in `kept`, which it empties.
+fn empty(directory: &Path, kept: &[PathBuf]) {
+    for entry in fs::read_dir(directory).unwrap() {
+        let entry = entry.unwrap();
+        match entry.path() {
+            path if kept.contains(&path) => empty(&path, &[]),
+            path if entry.file_type().unwrap().is_dir() => fs::remove_dir_all(path).unwrap(),
+            path => fs::remove_file(path).unwrap(),
         }
     }
 }
@@ -197,7 +211,10 @@ impl History {
             node.kill9();
         }
         if end == End::PowerCut {
-            // The power fails before the next checkpoint.
+            // The power fails before the next checkpoint, when the disk may have any later page.
+            for log in [node.site.commands(), node.site.events()] {
+                write_out(&log, 0).unwrap();
+            }
             let mut control = ControlFile::open(&node.site.disk.join("control/control")).unwrap();
             control.store(Control { boot_id: [7; 16], ..checkpoint }).unwrap();
         }

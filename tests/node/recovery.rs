@@ -274,6 +274,7 @@ pub(crate) fn holds_order((header, payload): &(FrameHeader, Vec<Line>)) -> bool 
 /// disk.
 pub(crate) fn lose_from(position: Position, log: &Path) {
     let segment_bytes = Reader::open(log).unwrap().segment_bytes();
+    rialto::event_store::write_out(log, 0).unwrap();
     let _ = fs::remove_file(log.join("positions"));
     let number = position.0 / segment_bytes;
     let segment = |number: u64| log.join(format!("{number:08}.seg"));

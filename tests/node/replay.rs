@@ -99,6 +99,7 @@ pub(crate) fn stop_and_replay(node: &mut Node) -> Replay {
 
 /// Changes the first segment of a log. `change` gets the bytes from `position` on.
 pub(crate) fn damage_at(log: &Path, position: Position, change: impl FnOnce(&mut [u8])) {
+    let _fails_while_the_node_runs = rialto::event_store::write_out(log, 0);
     let segment = log.join("00000000.seg");
     let mut bytes = fs::read(&segment).unwrap();
     change(&mut bytes[usize::try_from(position.0).unwrap()..]);
@@ -176,6 +177,8 @@ pub(crate) fn copy_files(from: &Path, to: &Path) {
     fs::create_dir_all(to).unwrap();
     for entry in fs::read_dir(from).unwrap() {
         let entry = entry.unwrap();
-        fs::copy(entry.path(), to.join(entry.file_name())).unwrap();
+        if !entry.path().is_symlink() {
+            fs::copy(entry.path(), to.join(entry.file_name())).unwrap();
+        }
     }
 }

@@ -6,8 +6,8 @@ use std::ops::RangeInclusive;
 use std::path::Path;
 
 use rialto_event_store::{
-    Durability, IndexedWriter, Journal, JournalOptions, Options, Reader, Recovered, StoreError,
-    Writer,
+    Durability, HotPlace, IndexedWriter, Journal, JournalOptions, Options, Reader, Recovered,
+    StoreError, Writer,
 };
 use rialto_protocol::types::{FrameChain, FrameHeader, Line, Nanos, Position};
 
@@ -61,6 +61,14 @@ impl CommandLog {
         let old = ReadAhead::start(log.reader());
         let old = old.map_err(StoreError::io("start a thread to read", directory))?;
         Ok((Self { old, journal: None, log, committed, journaled: FrameEnd::NONE }, recovered))
+    }
+
+    /// As [`Writer::use_hot_segments`].
+    ///
+    /// # Errors
+    /// As there.
+    pub fn use_hot_segments(&mut self, place: &HotPlace) -> Result<(), StoreError> {
+        self.log.use_hot_segments(place)
     }
 
     /// Gives the log its journal.
@@ -182,7 +190,8 @@ impl FrameLog for CommandLog {
 
     #[inline]
     fn has_room(&self) -> bool {
-        self.journal.as_ref().is_none_or(|journal| journal.has_room(self.log.chain().end))
+        self.log.writer().has_room()
+            && self.journal.as_ref().is_none_or(|journal| journal.has_room(self.log.chain().end))
     }
 
     fn cut(&mut self, last: u64) -> Result<(), StoreFailure> {

@@ -9,6 +9,7 @@ use std::{env, fs, io};
 use rialto_config::Config;
 use rialto_config::venue::{Program, Venue};
 use rialto_runtime::sys::file::create_directory;
+use rialto_runtime::sys::log_positions::HOT_LINK;
 use tracing::warn;
 
 use super::mounts::{answers, watch_copies};
@@ -100,6 +101,10 @@ impl Rights {
         rights.read.push(super::copies::folder(config, program));
         rights.folder(&control.hosts_file().with_file_name(""), false)?;
         rights.folder(logs, false)?;
+        // The node has made these directories, and keeps them while it runs.
+        let links =
+            [config.logs().commands(), config.logs().events()].map(|log| log.join(HOT_LINK));
+        rights.read.extend(links.iter().flat_map(|link| link.read_link()));
         // The FIX gateway and the metrics server never read the archive.
         if !matches!(program, Program::Fix | Program::Metrics) && answers(&venue.archive, is_back)?
         {

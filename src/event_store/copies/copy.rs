@@ -1,12 +1,12 @@
 //! Copies a range of a log to another node: the source is read as bytes at any offset, and the copy
 //! becomes a log that begins with the range.
 
-use std::fs::{self, File};
+use std::fs::File;
 use std::io::{self, BufReader, Read};
 use std::os::unix::fs::FileExt as _;
 use std::path::{Path, PathBuf};
 
-use rialto_protocol::types::{FrameChain, Position, stored};
+use rialto_protocol::types::{FrameChain, Line, Position, stored};
 use rialto_runtime::sys::file::{allocate, create_directory, sync_directory};
 use rialto_runtime::sys::log_memory::segment_path;
 use rialto_runtime::sys::sectors::{self, BLOCK_BYTES};
@@ -15,9 +15,8 @@ use serde::{Deserialize, Serialize};
 use crate::integrity::damage::Report;
 use crate::log::beginning;
 use crate::log::retirement::chain_before;
-use crate::log::segment::is_segment_size;
-use crate::log::stored_header;
-use crate::{FrameCheck, LogKind, Reader, StoreError};
+use crate::log::segment::{SegmentHeader, is_segment_size};
+use crate::{FrameCheck, Reader, StoreError};
 
 /// A range of a log, from the beginning of a segment to the end of a frame.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -117,7 +116,7 @@ impl OpenRange {
         let beginning = reader.chain_before_segment(first)?;
         let mut files = Vec::new();
         for number in first..end.0.div_ceil(segment_bytes) {
-            let held = || hold(&directory, number, reader.kind());
+            let held = || hold(reader, number);
             // If the file cannot be opened, a seek reports it as retired or waits for its repair.
             let seek = || reader.clone().seek(Position(number * segment_bytes));
             files.push(held().or_else(|_| seek().and_then(|()| held()))?);
@@ -264,6 +263,15 @@ impl LogCopy {
 }
 
 impl Reader {
+    /// Opens the file that has the bytes of segment `number` now: its hot segment, if it has one.
+    ///
+    /// # Errors
+    /// An error of the operating system.
+    #[doc(hidden)]
+    pub fn open_segment_file(&self, number: u64) -> io::Result<File> {
+        Ok(self.log.memory.open_file(number)?.file)
+    }
+
     /// The chain at the beginning of a segment that has committed frames.
     ///
     /// # Errors
@@ -283,31 +291,27 @@ impl Reader {
 
 /// Opens the file of a segment with a shared lock, so that the writer does not reuse the file while
 /// it is open.
-fn hold(directory: &Path, number: u64, kind: LogKind) -> Result<File, StoreError> {
-    let path = segment_path(directory, number);
-    let file = File::open(&path).map_err(StoreError::io("open", &path))?;
-    file.try_lock_shared().map_err(|error| StoreError::io("lock", &path)(error.into()))?;
-    let found = stored_header(directory, number)?;
-    let is_it = found.is_some_and(|(header, found)| (header.number, found) == (number, kind))
-        && fs::metadata(&path).is_ok_and(|now| is_same(&now, &file));
-    if is_it {
+fn hold(reader: &Reader, number: u64) -> Result<File, StoreError> {
+    let path = reader.segment_path(number);
+    let file = reader.log.memory.open_file(number).map_err(StoreError::io("open", &path))?.file;
+    // The file may have been reused for another segment before the lock.
+    let mut header = Line::ZERO;
+    let read = sectors::read_exact_at(&file, &mut header.0, 0);
+    if read.is_ok()
+        && header == SegmentHeader::new(reader.kind(), reader.segment_bytes(), number).line()
+    {
         Ok(file)
     } else {
         Err(StoreError::io("hold", &path)(io::ErrorKind::NotFound.into()))
     }
 }
 
-fn is_same(now: &fs::Metadata, file: &File) -> bool {
-    use std::os::unix::fs::MetadataExt as _;
-    file.metadata().is_ok_and(|held| (held.dev(), held.ino()) == (now.dev(), now.ino()))
-}
-
 #[cfg(test)]
 mod tests {
-    use rialto_protocol::types::{Cause, FrameKind, Line, Nanos};
+    use rialto_protocol::types::{Cause, FrameKind, Nanos};
 
     use super::*;
-    use crate::{Options, Writer};
+    use crate::{LogKind, Options, Writer};
 
     const SEGMENT: u64 = 1 << 20;
 

@@ -1,5 +1,8 @@
-//! Makes the segments of a log durable: after their commits ([`background`]), and again after a
-//! failed sync ([`rewriting`]).
+//! Makes the segments of a log durable: [`behind`] writes hot segments to their files, [`syncing`]
+//! waits for that, [`left_behind`] writes those of a killed process, and [`rewriting`] writes files
+//! again after a sync may have failed.
 
-pub(crate) mod background;
+pub(crate) mod behind;
+pub(crate) mod left_behind;
 pub(crate) mod rewriting;
+pub(crate) mod syncing;

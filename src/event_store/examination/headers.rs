@@ -5,8 +5,7 @@ use std::path::Path;
 use rialto_protocol::types::FrameHeader;
 
 use crate::StoreError;
-use crate::log::loading::Pages;
-use crate::log::{Log, exists, format_of, frame_end, segment_numbers};
+use crate::log::{Log, exists, format_of, frame_end};
 use crate::reader::lock_to_read;
 
 /// A stopped log, locked against writers.
@@ -34,11 +33,11 @@ impl Headers {
     /// The headers of a segment, up to its first damaged one.
     pub(super) fn of_segment(&self, number: u64) -> impl Iterator<Item = FrameHeader> {
         let log = &self.0;
-        let segment = log.segment(number, Pages::Old).ok();
+        let segment = log.segment(number).ok();
         let mut start = log.first_start(number);
         std::iter::from_fn(move || {
             let segment = segment.as_ref().filter(|_| log.segment_number(start) == number)?;
-            let header = *segment.header(log, start, Pages::Old).ok()?;
+            let header = *segment.header(log, start).ok()?;
             start = log.next_start(frame_end(&header));
             Some(header)
         })
@@ -46,7 +45,7 @@ impl Headers {
 
     /// The last header of the newest segment that has frames. Damage can hide later ones.
     pub(super) fn last(&self) -> Result<Option<FrameHeader>, StoreError> {
-        let numbers = segment_numbers(self.0.memory.directory())?;
+        let numbers = self.0.segment_numbers()?;
         Ok(numbers.into_iter().rev().find_map(|number| self.of_segment(number).last()))
     }
 }

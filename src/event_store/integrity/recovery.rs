@@ -16,12 +16,12 @@ use rialto_protocol::types::{
     Line, Position, RECORD_LINES_MAX, SEGMENT_HEADER_BYTES,
 };
 use rialto_runtime::sys::file;
-use rialto_runtime::sys::log_memory::segment_path;
+use rialto_runtime::sys::log_memory::{LogMemory, segment_path};
 use rialto_runtime::sys::sectors::{Cached, is_unreadable};
 use zerocopy::{FromBytes, transmute_ref};
 
 use crate::log::beginning::was_retired;
-use crate::log::loading::{Pages, next_block, readable_runs, unreadable_blocks};
+use crate::log::loading::{next_block, readable_runs, unreadable_blocks};
 use crate::log::segment::SegmentHeader;
 use crate::log::{Log, LogSegment, SegmentError, exists, extent, format_of, segment_numbers};
 use crate::reader::lock_to_read;
@@ -336,15 +336,14 @@ impl<'a> Walk<'a> {
         let number = self.log.segment_number(start);
         let segment = match self.segment.take() {
             Some((mapped, segment)) if mapped == number => segment,
-            _ => self.log.segment(number, Pages::Old)?,
+            _ => self.log.segment(number)?,
         };
         let (_, segment) = self.segment.insert((number, segment));
-        let header = segment.header(self.log, start, Pages::Old).map_err(SegmentError::Damage)?;
+        let header = segment.header(self.log, start).map_err(SegmentError::Damage)?;
         if header.index > self.last_index {
             return Err(SegmentError::Damage(Damage::BehindLast));
         }
-        let payload =
-            segment.payload(self.log, header, Pages::Old).map_err(SegmentError::Damage)?;
+        let payload = segment.payload(self.log, header).map_err(SegmentError::Damage)?;
         check(header, payload, &mut self.chain).map_err(|e| SegmentError::Damage(e.into()))?;
         segment.hints.note(start);
         self.frames += 1;
@@ -461,7 +460,7 @@ impl Remains {
 /// The numbers of the existing segments that extend beyond `end`.
 fn segments_after(log: &Log, end: Position) -> Result<Vec<u64>, StoreError> {
     let segment_bytes = log.memory.segment_bytes();
-    let mut numbers = segment_numbers(log.memory.directory())?;
+    let mut numbers = log.segment_numbers()?;
     numbers.retain(|number| (number + 1) * segment_bytes > end.0);
     Ok(numbers)
 }
@@ -528,6 +527,10 @@ pub fn is_blank_log(directory: &Path) -> Result<bool, StoreError> {
         return Ok(true);
     }
     if was_retired(directory)? {
+        return Ok(false);
+    }
+    let hot = LogMemory::hot_end(directory).map_err(StoreError::io("examine", directory))?;
+    if hot > Some(Position::FIRST) {
         return Ok(false);
     }
     for number in segment_numbers(directory)? {

@@ -17,9 +17,9 @@ use rialto_runtime::sys::file::DirectoryLock;
 use rialto_runtime::sys::{file, sectors};
 
 use crate::integrity::recovery::{Expectation, Walk, begins_with_frame, judge_end, recover};
-use crate::log::loading::{Pages, readable_runs};
+use crate::log::loading::readable_runs;
 use crate::log::{Log, LogSegment, SegmentError, extent, format_of};
-use crate::{Damage, JournaledEnd, LogKind, StoreError, has_kept_memory};
+use crate::{Damage, JournaledEnd, LogKind, StoreError, has_kept_memory, write_out};
 
 /// The changes that a repair made, or would make.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -110,6 +110,9 @@ pub fn repair(
     check_same_format(directory, kind, segment_bytes)?;
     let copy = Log::frozen(locked(from, DirectoryLock::shared)?, segment_bytes, kind)?;
     file::create_directory(directory).map_err(StoreError::io("create", directory))?;
+    if !dry_run {
+        write_out(directory, 0)?;
+    }
     // After a power cut the end of the segments has holes, which the next start fills.
     let has_holes = !has_kept_memory(directory, None)? && JournaledEnd::is_left_open(directory);
     let unsynced = if has_holes { u64::MAX } else { 0 };
@@ -263,7 +266,7 @@ impl DamagedLog<'_> {
         else {
             return Ok(false);
         };
-        if segment.load(log, start, bytes, Pages::Old).is_ok()
+        if segment.load(log, start, bytes).is_ok()
             && segment.memory.lines(start, expected.len()) == Some(expected)
         {
             return Ok(*has_header);
@@ -293,7 +296,7 @@ impl DamagedLog<'_> {
                 Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
                 Err(error) => return Err(StoreError::io("map", &log.segment_path(number))(error)),
             };
-            let has_header = log.segment(number, Pages::Old).is_ok();
+            let has_header = log.segment(number).is_ok();
             self.segment = Some(Compared { segment, has_header });
         }
         Ok(self.segment.as_ref())

@@ -7,6 +7,7 @@ use std::fs::{self, File};
 use std::io::{self, BufReader, ErrorKind, Read};
 use std::os::unix::fs::FileExt as _;
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 
 use rialto_protocol::types::{FrameHeader, Line, Position};
 use rialto_runtime::agent::real_time;
@@ -17,7 +18,8 @@ use rialto_runtime::sys::uncached::Uncached;
 use serde::{Deserialize, Serialize};
 use zerocopy::{FromZeros as _, IntoBytes as _};
 
-use crate::{FrameCheck, LogKind, StoreError};
+use crate::log::Log;
+use crate::{FrameCheck, LogKind, Reader, StoreError};
 
 /// A patch reaches this far past the damage, so that it covers a whole bad block, and sound frames
 /// show that it is of this log.
@@ -36,6 +38,8 @@ pub struct SegmentScrub {
     start: u64,
     bytes: u64,
     check: FrameCheck,
+    /// The log, if it is in use. The segment may then be hot.
+    log: Option<Arc<Log>>,
 }
 
 /// Sound frames that replace damaged ones.
@@ -53,7 +57,28 @@ impl SegmentScrub {
     pub fn new(directory: &Path, kind: LogKind, bytes: u64, position: Position) -> Self {
         let (path, start) =
             (segment_path(directory, position.0 / bytes), position.0 / bytes * bytes);
-        Self { path, kind, start, bytes, check: FrameCheck::at(kind, bytes, Position(start)) }
+        let check = FrameCheck::at(kind, bytes, Position(start));
+        Self { path, kind, start, bytes, check, log: None }
+    }
+
+    /// As [`SegmentScrub::new`], for a log in use. `reader` is one of the log's writer.
+    #[must_use]
+    pub fn of(reader: &Reader, position: Position) -> Self {
+        let new = Self::new(&reader.directory(), reader.kind(), reader.segment_bytes(), position);
+        Self { log: Some(Arc::clone(&reader.log)), ..new }
+    }
+
+    /// The file from which readers get the segment.
+    fn open(&self) -> io::Result<File> {
+        match &self.log {
+            Some(log) => Ok(log.memory.open_file(self.start / self.bytes)?.file),
+            None => File::open(&self.path),
+        }
+    }
+
+    /// The position up to which the segment's file on the disk is complete.
+    fn in_file(&self) -> Position {
+        self.log.as_ref().and_then(|log| log.memory.durable()).unwrap_or(self.end())
     }
 
     /// The segment's file.
@@ -85,7 +110,7 @@ impl SegmentScrub {
     /// # Errors
     /// An error of the operating system.
     pub fn cached(&self) -> io::Result<BufReader<Cached<File>>> {
-        let (file, offset) = (File::open(&self.path)?, self.reached().0 - self.start);
+        let (file, offset) = (self.open()?, self.reached().0 - self.start);
         Ok(BufReader::with_capacity(64 << 10, Cached { file, offset }))
     }
 
@@ -96,12 +121,13 @@ impl SegmentScrub {
         self.has_reached(self.end()).then(|| vec![0; bytes])
     }
 
-    /// Checks the frames that start before `end`: on the disk, or as the page cache has them.
+    /// Checks the frames that start before `end`: on the disk, as far as it has them, or as readers
+    /// get them.
     ///
     /// # Errors
     /// The first damage. A segment that is retired meanwhile looks damaged too.
     pub fn scan(&mut self, end: Position, is_on_disk: bool) -> Result<(), StoreError> {
-        let end = end.min(self.end());
+        let end = end.min(if is_on_disk { self.in_file() } else { end }).min(self.end());
         let scanned = match is_on_disk {
             _ if self.has_reached(end) => Ok(()),
             true => Uncached::open(&self.path, self.reached().0 - self.start)
@@ -132,7 +158,7 @@ impl SegmentScrub {
         is_stopped: bool,
     ) -> io::Result<Patch> {
         let end = if is_stopped { self.end() } else { committed.min(self.end()) };
-        let (mut check, own) = (self.check.clone(), File::open(&self.path).ok());
+        let (mut check, own) = (self.check.clone(), self.open().ok());
         let own_header = |start: Position| {
             let mut header = FrameHeader::new_zeroed();
             sectors::read_exact_at(own.as_ref()?, header.as_mut_bytes(), start.0 - self.start)
@@ -188,6 +214,21 @@ impl SegmentScrub {
     /// # Errors
     /// [`StoreError::NoSpace`] for a file that was missing or short, or an error of the disk.
     pub fn write(&self, patch: &[u8]) -> Result<(), StoreError> {
+        let offset = self.reached().0 - self.start;
+        // The file of a hot segment has only one writer, which takes the bytes from memory.
+        if let Some(log) = &self.log
+            && let Some(behind) = log.behind.get()
+            && let Ok(hot) = log.memory.open_file(self.start / self.bytes)
+            && hot.is_hot
+        {
+            sectors::reopen_to_write(&hot.file)
+                .and_then(|hot| hot.write_all_at(patch, offset))
+                .map_err(StoreError::io("write the hot copy of", &self.path))?;
+            behind.write_again(self.reached(), self.reached().plus(patch.len() as u64))?;
+            if log.memory.is_hot(self.start / self.bytes) {
+                return Ok(());
+            }
+        }
         let opened = File::options().write(true).create(true).truncate(false).open(&self.path);
         let file = opened.map_err(StoreError::io("open", &self.path))?;
         // With the lock, a segment that still has its name cannot be reused for another.
@@ -196,7 +237,6 @@ impl SegmentScrub {
             file::allocate(&file, self.bytes)
                 .map_err(StoreError::allocating(&self.path, self.bytes))?;
         }
-        let offset = self.reached().0 - self.start;
         sectors::write_unreadable(&file, patch, offset)
             .and_then(|()| file.write_all_at(patch, offset))
             .and_then(|()| file.sync_data())

@@ -13,7 +13,7 @@ use rialto_runtime::sys::log_memory::LogMemory;
 use rialto_runtime::sys::log_positions::committed_in_this_boot;
 
 use crate::integrity::recovery::{Expectation, check_committed, recover};
-use crate::log::{Log, format_of, segment_numbers};
+use crate::log::{Log, format_of};
 use crate::{JournaledEnd, LogKind, StoreError, Torn, has_kept_memory};
 
 /// The contents of a log.
@@ -167,12 +167,12 @@ pub fn survey_knowing(
 
 impl Survey {
     fn new(log: &Log, in_use: bool, committed: Option<Position>) -> Result<Self, StoreError> {
-        let directory = log.memory.directory();
         let first = log.segment_number(log.beginning().end);
-        let numbers = segment_numbers(directory)?.into_iter().filter(|&number| number >= first);
+        let numbers = log.segment_numbers()?.into_iter().filter(|&number| number >= first);
         let segments = numbers.map(|number| {
             let path = log.segment_path(number);
-            let metadata = path.metadata().map_err(StoreError::io("examine", &path))?;
+            let metadata = log.memory.open_file(number).and_then(|it| it.file.metadata());
+            let metadata = metadata.map_err(StoreError::io("examine", &path))?;
             let file_bytes = metadata.len();
             Ok(SegmentSurvey { number, path, file_bytes, frames: 0, records: 0, used_bytes: 0 })
         });

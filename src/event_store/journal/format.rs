@@ -42,7 +42,7 @@ impl JournalId {
 }
 
 /// A number from the random keys that the operating system gives to hash tables.
-pub(super) fn random() -> u64 {
+pub(crate) fn random() -> u64 {
     RandomState::new().hash_one(())
 }
 

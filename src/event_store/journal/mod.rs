@@ -2,7 +2,7 @@
 //! thread takes no part.
 //!
 //! ```text
-//! order thread --append--> command log, mapped --checkpoint--> segments on the disk
+//! order thread --append--> command log, hot -----checkpoint--> segments on the disk
 //!       ^                       |
 //!       | journaled             v new frames
 //!       +--------------- journal's thread --one direct write at a time--> journal, a circular file
@@ -36,6 +36,7 @@ use rialto_runtime::sys::scheduling::prefer_short_slices;
 
 use self::file::{Inode, JournalFile};
 use self::format::Header;
+pub(crate) use self::format::random;
 pub use self::format::{JOURNAL_FILE, JournalId, journal_bytes};
 pub use self::recovery::{JournalFault, JournaledEnd};
 pub(crate) use self::ring::read_header;

@@ -16,15 +16,6 @@ use crate::{Damage, Frame};
 /// One system call loads pages up to the next multiple of this.
 const STEP_BYTES: u64 = 64 << 10;
 
-/// The age of the pages that a reader is about to read.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Pages {
-    /// They were written a moment ago, so they are in memory and need no system call.
-    Recent,
-    /// They may have to come from the disk.
-    Old,
-}
-
 /// The positions that a reader has loaded last. They are atomic only so that readers are `Sync`.
 #[derive(Debug, Default)]
 pub(crate) struct Loaded {
@@ -45,15 +36,9 @@ impl LogSegment {
     /// # Errors
     /// The disk cannot read them.
     #[inline]
-    pub(crate) fn load(
-        &self,
-        log: &Log,
-        start: Position,
-        bytes: u64,
-        pages: Pages,
-    ) -> Result<(), Damage> {
+    pub(crate) fn load(&self, log: &Log, start: Position, bytes: u64) -> Result<(), Damage> {
         let wanted = start..start.plus(bytes);
-        if pages == Pages::Recent || self.has_loaded(&wanted) {
+        if self.memory.is_resident() || self.has_loaded(&wanted) {
             return Ok(());
         }
         // The pages after the commit position are the writer's.
@@ -75,13 +60,8 @@ impl LogSegment {
     /// # Errors
     /// The damage of the header.
     #[inline]
-    pub(crate) fn header(
-        &self,
-        log: &Log,
-        start: Position,
-        pages: Pages,
-    ) -> Result<&FrameHeader, Damage> {
-        self.load(log, start, FRAME_HEADER_BYTES as u64, pages)?;
+    pub(crate) fn header(&self, log: &Log, start: Position) -> Result<&FrameHeader, Damage> {
+        self.load(log, start, FRAME_HEADER_BYTES as u64)?;
         checked_header(self.memory.lines(start, 1), start)
     }
 
@@ -101,13 +81,8 @@ impl LogSegment {
     /// [`Damage::Short`] if the readable or the committed part of the segment ends before the end
     /// of the payload.
     #[inline]
-    pub(crate) fn payload(
-        &self,
-        log: &Log,
-        header: &FrameHeader,
-        pages: Pages,
-    ) -> Result<&[Line], Damage> {
-        self.load(log, header.start, header.frame_bytes(), pages)?;
+    pub(crate) fn payload(&self, log: &Log, header: &FrameHeader) -> Result<&[Line], Damage> {
+        self.load(log, header.start, header.frame_bytes())?;
         self.memory.lines(payload_start(header.start), payload_lines(header)).ok_or(Damage::Short)
     }
 }

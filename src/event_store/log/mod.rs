@@ -16,7 +16,7 @@ pub(crate) mod segment;
 use std::fs::File;
 use std::io;
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, PoisonError, RwLock};
+use std::sync::{Arc, OnceLock, PoisonError, RwLock};
 
 use rialto_protocol::types::{
     FRAME_HEADER_BYTES, FrameChain, FrameError, FrameHeader, LINE_BYTES, Line, Position,
@@ -28,8 +28,9 @@ use rialto_runtime::sys::sectors;
 use zerocopy::FromBytes;
 
 use self::index::{FrameIndex, Hints};
-use self::loading::{Loaded, Pages};
+use self::loading::Loaded;
 use self::segment::{SEGMENT_BYTES_MAX, SegmentHeader};
+use crate::durability::behind::Behind;
 use crate::integrity::damage::Report;
 use crate::{Damage, LogKind, StoreError};
 
@@ -46,6 +47,8 @@ pub(crate) struct Log {
     /// The chain after the retired segments, as far as this process knows. A replica reads it in
     /// each duty cycle, and must not wait for a background thread that reads it too.
     beginning: RwLock<FrameChain>,
+    /// In the writer's process, if the log has hot segments.
+    pub(crate) behind: OnceLock<Arc<Behind>>,
 }
 
 /// A mapped segment.
@@ -83,6 +86,7 @@ impl Log {
             index,
             has_local_writer: false,
             beginning,
+            behind: OnceLock::new(),
         })
     }
 
@@ -91,16 +95,21 @@ impl Log {
     /// # Errors
     /// An error of the operating system.
     pub(crate) fn thaw(self, end: Position) -> io::Result<(LogWriter, Self)> {
-        let Self { memory, kind, index, beginning, .. } = self;
+        let Self { memory, kind, index, beginning, behind, .. } = self;
         let segment_bytes = memory.segment_bytes();
         let begin = beginning.read().unwrap_or_else(PoisonError::into_inner).end;
         let lock = memory.into_lock().expect("the walk unmapped its segments");
         let writer = LogWriter::start(lock, segment_bytes, begin, end)?;
-        if kind == LogKind::Events {
-            writer.allow_large_folios();
-        }
         let memory = Arc::clone(writer.log());
-        let log = Self { memory, kind, frozen_end: end, index, has_local_writer: true, beginning };
+        let log = Self {
+            memory,
+            kind,
+            frozen_end: end,
+            index,
+            has_local_writer: true,
+            beginning,
+            behind,
+        };
         Ok((writer, log))
     }
 
@@ -161,6 +170,29 @@ impl Log {
         self.memory.committed().unwrap_or(self.frozen_end)
     }
 
+    /// The position up to which the writer's bytes are final. Consensus may cut commands that are
+    /// not committed. Events are committed only after their whole command frame, but never cut.
+    pub(crate) fn final_end(&self) -> Position {
+        match self.kind {
+            LogKind::Commands => self.committed(),
+            LogKind::Events => self.memory.appended().unwrap_or(self.frozen_end),
+        }
+    }
+
+    /// The beginning of the segment that contains `at`.
+    pub(crate) fn segment_start(&self, at: Position) -> Position {
+        Position(at.0 - at.0 % self.memory.segment_bytes())
+    }
+
+    /// The numbers of the segments in ascending order, with hot ones that have no file yet.
+    pub(crate) fn segment_numbers(&self) -> Result<Vec<u64>, StoreError> {
+        let mut numbers = segment_numbers(self.memory.directory())?;
+        numbers.extend(self.memory.hot_numbers());
+        numbers.sort_unstable();
+        numbers.dedup();
+        Ok(numbers)
+    }
+
     /// The number of the segment that contains `at`.
     #[inline]
     pub(crate) fn segment_number(&self, at: Position) -> u64 {
@@ -177,8 +209,8 @@ impl Log {
     ///
     /// # Errors
     /// The segment was retired, is damaged, or cannot be mapped.
-    pub(crate) fn segment(&self, number: u64, pages: Pages) -> Result<LogSegment, SegmentError> {
-        match self.sound_memory(number, pages) {
+    pub(crate) fn segment(&self, number: u64) -> Result<LogSegment, SegmentError> {
+        match self.sound_memory(number) {
             Ok(memory) => Ok(self.segment_of(memory)),
             // The beginning of the log is read only after an error. Until then, a reader need not
             // know of retired segments.
@@ -193,7 +225,7 @@ impl Log {
     pub(crate) fn first_header(&self, number: u64) -> Option<FrameHeader> {
         let segment_bytes = self.memory.segment_bytes();
         let mut lines = [Line::ZERO; 2];
-        let file = File::open(self.segment_path(number)).ok()?;
+        let file = self.memory.open_file(number).ok()?.file;
         sectors::read_exact_at(&file, Line::bytes_mut(&mut lines), 0).ok()?;
         if lines[0] != SegmentHeader::new(self.kind, segment_bytes, number).line() {
             return None;
@@ -213,7 +245,7 @@ impl Log {
     }
 
     /// Maps segment `number`, if it has the header that this log expects there.
-    fn sound_memory(&self, number: u64, pages: Pages) -> Result<Arc<Segment>, SegmentError> {
+    fn sound_memory(&self, number: u64) -> Result<Arc<Segment>, SegmentError> {
         let memory = self.memory.segment(number).map_err(|error| match error.kind() {
             // Only a process that retires a segment locks its file exclusively.
             io::ErrorKind::NotFound | io::ErrorKind::WouldBlock => {
@@ -223,7 +255,7 @@ impl Log {
         })?;
         let expected = SegmentHeader::new(self.kind, self.memory.segment_bytes(), number);
         let start = Position(number * self.memory.segment_bytes());
-        if pages == Pages::Old && memory.first_unreadable(start..start.plus(1)).is_some() {
+        if memory.first_unreadable(start..start.plus(1)).is_some() {
             return Err(SegmentError::Damage(Damage::Short));
         }
         match memory.lines(start, 1) {
@@ -313,7 +345,7 @@ pub(crate) fn segment_numbers(directory: &Path) -> Result<Vec<u64>, StoreError> 
 /// An upper bound for the end of a frozen log: the end of the last segment with frames.
 pub(crate) fn extent(log: &Log) -> Result<Position, StoreError> {
     let segment_bytes = log.memory.segment_bytes();
-    for number in segment_numbers(log.memory.directory())?.into_iter().rev() {
+    for number in log.segment_numbers()?.into_iter().rev() {
         let path = log.segment_path(number);
         let segment = log.memory.segment(number).map_err(StoreError::io("map", &path))?;
         let first = log.first_start(number);

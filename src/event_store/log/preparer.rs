@@ -1,33 +1,27 @@
 //! Prepares segments ahead of time: a thread always has the next segment ready, so that the writer
-//! does not wait for the file system.
-//!
-//! A busy disk can take longer for one segment than the writer takes to fill it. So a log on a disk
-//! may be allowed to [prepare more](Preparer::allow_more) while it grows quickly.
+//! waits neither for the file system nor for new pages.
 //!
 //! The thread also unmaps segments that are no longer used, because unmapping takes time, too. It
 //! never changes bytes that are in use.
 
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU8, Ordering};
-use std::sync::mpsc::{Receiver, SyncSender, sync_channel};
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::mpsc::{Receiver, RecvTimeoutError, SyncSender, sync_channel};
 use std::thread::{self, JoinHandle};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
-use rialto_runtime::sys::file::used_percent_with;
-use rialto_runtime::sys::log_memory::Pace;
+use rialto_protocol::types::Position;
+use rialto_runtime::agent::wake;
+use rialto_runtime::sys::log_memory::{HotSegments, Pace};
 use tracing::warn;
 
 use crate::StoreError;
-use crate::durability::rewriting::SegmentSync;
 use crate::log::retirement::{Retirement, retire};
 use crate::log::segment::SegmentHeader;
 use crate::log::{Log, LogSegment};
 
-/// The prepared segments should last this long at the rate at which the last one was filled.
-const AHEAD_TIME: Duration = Duration::from_secs(5);
-/// Limits of the prepared segments of one log, unless a single segment is larger.
-const AHEAD_BYTES_MAX: u64 = 256 << 20;
-const AHEAD_SEGMENTS_MAX: usize = 16;
+/// How often the thread tries again while the hot segments are at their limit.
+const LIMIT_POLL_INTERVAL: Duration = Duration::from_millis(2);
 
 const THREAD_LIVES: &str = "the thread ends when the preparer does";
 
@@ -35,46 +29,52 @@ const THREAD_LIVES: &str = "the thread ends when the preparer does";
 #[derive(Debug)]
 pub(crate) struct Preparer {
     log: Arc<Log>,
-    /// `None` only during `drop`.
+    /// `None` once the thread was told to end.
     channels: Option<Channels>,
     thread: Option<JoinHandle<()>>,
-    /// See [`Preparer::allow_more`]; 0 until that is called.
-    disk_percent_max: Arc<AtomicU8>,
-    retirement: Retirement,
+    /// See [`Preparer::ready_end`].
+    ready_end: Arc<AtomicU64>,
     late: u64,
 }
 
 /// The writer's ends of the channels to the thread.
 #[derive(Debug)]
 struct Channels {
-    /// The prepared segments in order, or the reason why there is none.
+    /// The prepared segment, or the reason why there is none.
     ready: Receiver<Result<LogSegment, StoreError>>,
-    /// Tells the thread when each of those was taken.
-    taken: SyncSender<Instant>,
+    /// Tells the thread that this was taken.
+    taken: SyncSender<()>,
+}
+
+/// Where the segments of a log come from.
+#[derive(Debug)]
+pub(crate) enum Source {
+    /// The writer maps the log's own files, as in memory or for a tool. The thread also retires
+    /// them.
+    Files {
+        retirement: Retirement,
+        /// With a reference to every segment, the thread is the one that unmaps it.
+        held: Vec<LogSegment>,
+    },
+    /// The thread touches no disk, so a slow one delays it only at the limit.
+    Hot(Box<HotSegments>),
 }
 
 impl Preparer {
     /// Starts the thread for the segments after `current`, the first of which is prepared here.
-    pub(crate) fn start(log: &Arc<Log>, current: LogSegment) -> Result<Self, StoreError> {
-        let first = prepare(log, current.memory.number() + 1)?;
-        // Neither channel ever fills, so only the wait for a message blocks.
-        let (ready_sender, ready) = sync_channel(AHEAD_SEGMENTS_MAX);
-        let (taken, taken_receiver) = sync_channel(AHEAD_SEGMENTS_MAX);
-        let retirement = Retirement::default();
-        let disk_percent_max = Arc::default();
+    pub(crate) fn start(log: &Arc<Log>, current: u64, source: Source) -> Result<Self, StoreError> {
+        let (ready_sender, ready) = sync_channel(1);
+        let (taken, taken_receiver) = sync_channel(1);
+        let ready_end = Arc::new(AtomicU64::new(u64::MAX));
         let mut worker = Worker {
             log: Arc::clone(log),
-            retirement: retirement.clone(),
-            disk_percent_max: Arc::clone(&disk_percent_max),
+            source,
+            number: current + 1,
             ready: ready_sender,
             taken: taken_receiver,
-            held: vec![current],
-            sync: SegmentSync::default(),
-            has_moved_on: false,
-            offered: 0,
-            taken_at: Instant::now(),
-            fill_time: Duration::MAX,
+            ready_end: Arc::clone(&ready_end),
         };
+        let first = worker.prepare(Pace::AtOnce)?.expect("the limit allows three hot segments");
         let thread = thread::Builder::new()
             .name("segments".to_owned())
             .spawn(move || worker.run(first))
@@ -83,23 +83,16 @@ impl Preparer {
             log: Arc::clone(log),
             channels: Some(Channels { ready, taken }),
             thread: Some(thread),
-            disk_percent_max,
-            retirement,
+            ready_end,
             late: 0,
         })
     }
 
-    /// Lets the thread prepare several segments while one is filled in less than [`AHEAD_TIME`], as
-    /// long as the file system stays less than `disk_percent_max` full. A log in memory keeps one.
-    pub(crate) fn allow_more(&self, disk_percent_max: u8) {
-        if !self.log.memory.is_volatile() {
-            self.disk_percent_max.store(disk_percent_max, Ordering::Relaxed);
-        }
-    }
-
-    /// The handle through which old segments are released.
-    pub(crate) fn retirement(&self) -> Retirement {
-        self.retirement.clone()
+    /// The end of the hot segments that are ready. It is beyond every position for other segments,
+    /// and if [`Preparer::take`] has an error to return.
+    #[inline]
+    pub(crate) fn ready_end(&self) -> Position {
+        Position(self.ready_end.load(Ordering::Relaxed))
     }
 
     /// Returns the next segment, whose number must be `number`. Waits until it is ready.
@@ -108,8 +101,8 @@ impl Preparer {
     /// [`StoreError::NoSpace`] or an error of the operating system, from an attempt just made. The
     /// call may be repeated.
     pub(crate) fn take(&mut self, number: u64) -> Result<LogSegment, StoreError> {
-        let Channels { ready, taken } = self.channels.as_ref().expect("missing only during drop");
-        let note_taken = || taken.send(Instant::now()).expect(THREAD_LIVES);
+        let Channels { ready, taken } = self.channels.as_ref().expect("the thread runs");
+        let note_taken = || taken.send(()).expect(THREAD_LIVES);
         let waiting = ready.try_recv().ok();
         if waiting.is_some() {
             note_taken();
@@ -138,11 +131,9 @@ impl Preparer {
     pub(crate) const fn late(&self) -> u64 {
         self.late
     }
-}
 
-impl Drop for Preparer {
-    /// Ends the thread before the writer releases its lock, because the thread creates files.
-    fn drop(&mut self) {
+    /// Ends the thread, which creates files, and so must not outlive the writer's lock.
+    pub(crate) fn stop(&mut self) {
         // Closing the channels makes the thread return.
         self.channels = None;
         if let Some(thread) = self.thread.take()
@@ -153,146 +144,100 @@ impl Drop for Preparer {
     }
 }
 
-/// Creates segment `number` at full speed, for a caller that waits for it.
-pub(crate) fn prepare(log: &Log, number: u64) -> Result<LogSegment, StoreError> {
-    prepare_at(log, number, Pace::AtOnce)
+impl Drop for Preparer {
+    fn drop(&mut self) {
+        self.stop();
+    }
 }
 
-fn prepare_at(log: &Log, number: u64, pace: Pace) -> Result<LogSegment, StoreError> {
+/// Creates the file of segment `number`, and maps it.
+pub(crate) fn prepare_file(log: &Log, number: u64, pace: Pace) -> Result<LogSegment, StoreError> {
     let header = SegmentHeader::new(log.kind, log.memory.segment_bytes(), number).line();
     let memory = log
         .memory
-        .create_segment_at(number, header, pace)
+        .create_segment(number, header, pace)
         .map_err(StoreError::allocating(&log.segment_path(number), log.memory.segment_bytes()))?;
     Ok(log.segment_of(memory))
-}
-
-/// The number of segments of this size to keep prepared, if the last one took `fill_time` to fill.
-fn segments_wanted(segment_bytes: u64, fill_time: Duration) -> usize {
-    let by_time = AHEAD_TIME.as_micros().div_ceil(fill_time.as_micros().max(1));
-    let by_size = AHEAD_BYTES_MAX / segment_bytes;
-    let wanted = usize::try_from(by_time.min(by_size.into())).expect("at most 256");
-    wanted.clamp(1, AHEAD_SEGMENTS_MAX)
 }
 
 /// The preparer's thread.
 struct Worker {
     log: Arc<Log>,
-    retirement: Retirement,
-    disk_percent_max: Arc<AtomicU8>,
+    source: Source,
+    /// The segment to prepare next.
+    number: u64,
     ready: SyncSender<Result<LogSegment, StoreError>>,
-    taken: Receiver<Instant>,
-    /// With a reference to every segment, this thread is the one that unmaps it.
-    held: Vec<LogSegment>,
-    sync: SegmentSync,
-    /// Whether the writer has taken a segment since old ones were last let go.
-    has_moved_on: bool,
-    /// Messages in `ready` that the writer is not known to have taken.
-    offered: usize,
-    /// When the writer last took one, and how long after the one before.
-    taken_at: Instant,
-    fill_time: Duration,
+    taken: Receiver<()>,
+    ready_end: Arc<AtomicU64>,
 }
-
-/// The [`Preparer`] was dropped.
-struct Closed;
 
 impl Worker {
-    /// Offers `first` and then one segment after the other, until the [`Preparer`] is dropped.
+    /// Offers `first` and then one segment after the other, until the [`Preparer`] is stopped.
     fn run(&mut self, first: LogSegment) {
-        let mut number = first.memory.number();
         let mut next = Ok(first);
-        loop {
-            if let Ok(segment) = &next {
-                self.held.push(segment.clone());
-                number += 1;
-            }
-            if let Err(Closed) = self.offer_and_wait(next) {
-                return;
-            }
+        while self.offer(next) && self.taken.recv().is_ok() {
             // Retiring comes before preparing, which then reuses the file of a retired segment.
             self.let_go_of_old_segments();
-            next = prepare_at(&self.log, number, Pace::InSteps);
+            next = loop {
+                if let Some(attempt) = self.prepare(Pace::InSteps).transpose() {
+                    break attempt;
+                }
+                if self.taken.recv_timeout(LIMIT_POLL_INTERVAL) != Err(RecvTimeoutError::Timeout) {
+                    return;
+                }
+            };
         }
     }
 
-    /// Unmaps the segments that are no longer used, and retires those that are released.
+    /// Returns whether the writer still listens.
+    fn offer(&self, attempt: Result<LogSegment, StoreError>) -> bool {
+        let mut ready_end = u64::MAX;
+        match &attempt {
+            Err(error) => warn!(%error, "cannot prepare the next segment"),
+            Ok(_) if matches!(self.source, Source::Hot(_)) => {
+                ready_end = self.number * self.log.memory.segment_bytes();
+            }
+            Ok(_) => {}
+        }
+        let is_offered = self.ready.send(attempt).is_ok();
+        self.ready_end.store(ready_end, Ordering::Relaxed);
+        // A stage may have paused for this segment.
+        wake::others();
+        is_offered
+    }
+
+    /// Makes the next segment. `None` while the hot segments are at their limit.
+    fn prepare(&mut self, pace: Pace) -> Result<Option<LogSegment>, StoreError> {
+        let log = &*self.log;
+        let segment = match &mut self.source {
+            Source::Files { held, .. } => {
+                held.push_mut(prepare_file(log, self.number, pace)?).clone()
+            }
+            Source::Hot(hot) => {
+                let size = log.memory.segment_bytes();
+                let header = SegmentHeader::new(log.kind, size, self.number).line();
+                let next = hot.next(header, log.final_end(), pace);
+                let next =
+                    next.map_err(StoreError::allocating(&log.segment_path(self.number), size))?;
+                let behind = log.behind.get().expect("hot segments are written behind");
+                behind.on_disk.store(hot.on_disk() as u64, Ordering::Relaxed);
+                // After a failed write no segment becomes free.
+                let Some(memory) = next else { return behind.check().map(|()| None) };
+                log.segment_of(memory)
+            }
+        };
+        self.number += 1;
+        Ok(Some(segment))
+    }
+
+    /// Unmaps the files that are no longer used, and retires those that are released.
     fn let_go_of_old_segments(&mut self) {
-        self.has_moved_on = false;
-        for unused in self.held.extract_if(.., |segment| Arc::strong_count(&segment.memory) == 1) {
+        let Source::Files { retirement, held } = &mut self.source else { return };
+        for unused in held.extract_if(.., |segment| Arc::strong_count(&segment.memory) == 1) {
             unused.memory.unmap_in_steps();
         }
-        if let Err(error) = retire(&self.log, self.retirement.position(), &mut self.sync) {
+        if let Err(error) = retire(&self.log, retirement.position()) {
             warn!(%error, "cannot retire segments");
         }
-    }
-
-    /// Offers the result of an attempt to the writer, and waits until the next attempt is due.
-    fn offer_and_wait(&mut self, attempt: Result<LogSegment, StoreError>) -> Result<(), Closed> {
-        while let Ok(at) = self.taken.try_recv() {
-            self.note_taken(at);
-        }
-        if let Err(error) = &attempt {
-            // The writer does not need this segment yet, and there may be room by then.
-            if self.offered > 0 {
-                return self.wait_until_taken();
-            }
-            warn!(%error, "cannot prepare the next segment");
-        }
-        let has_failed = attempt.is_err();
-        self.ready.send(attempt).map_err(|_| Closed)?;
-        self.offered += 1;
-        while self.offered > 0 && (has_failed || !self.wants_another()) {
-            // After a burst the offered segments can last for hours, and retention must not wait
-            // for the next one that is prepared.
-            if self.has_moved_on {
-                self.let_go_of_old_segments();
-            }
-            self.wait_until_taken()?;
-        }
-        Ok(())
-    }
-
-    fn wait_until_taken(&mut self) -> Result<(), Closed> {
-        let at = self.taken.recv().map_err(|_| Closed)?;
-        self.note_taken(at);
-        Ok(())
-    }
-
-    fn note_taken(&mut self, at: Instant) {
-        self.offered -= 1;
-        self.has_moved_on = true;
-        self.fill_time = at.duration_since(self.taken_at);
-        self.taken_at = at;
-    }
-
-    /// Whether a segment should be prepared besides those that are offered.
-    fn wants_another(&self) -> bool {
-        let memory = &self.log.memory;
-        let percent_max = u64::from(self.disk_percent_max.load(Ordering::Relaxed));
-        // The node's other log may be preparing as much at this moment.
-        let has_room = || {
-            used_percent_with(memory.directory(), 2 * AHEAD_BYTES_MAX)
-                .is_ok_and(|percent| percent < percent_max)
-        };
-        percent_max > 0
-            && self.offered < segments_wanted(memory.segment_bytes(), self.fill_time)
-            && has_room()
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn prepared_segments_last_five_seconds_within_their_limits() {
-        let wanted = |mib: u64, millis| segments_wanted(mib << 20, Duration::from_millis(millis));
-        assert_eq!(
-            [60_000, 5_000, 4_999, 2_000, 800, 0].map(|ms| wanted(64, ms)),
-            [1, 1, 2, 3, 4, 4]
-        );
-        assert_eq!([1, 32, 256, 4_096].map(|mib| wanted(mib, 10)), [16, 8, 1, 1]);
-        assert_eq!(segments_wanted(64 << 20, Duration::MAX), 1);
     }
 }

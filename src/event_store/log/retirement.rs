@@ -13,17 +13,16 @@ use rialto_protocol::types::{
 };
 use rialto_runtime::sys::log_memory::SPARE_FILE;
 
-use crate::durability::rewriting::SegmentSync;
 use crate::log::beginning;
-use crate::log::loading::{Pages, next_block};
+use crate::log::loading::next_block;
 use crate::log::{Log, LogSegment, segment_numbers};
 use crate::reader::{frame_at, hold};
 use crate::{Damage, Frame, Reader, StoreError};
 
 /// A handle to release the oldest segments of a log that is being written.
 ///
-/// Released segments are retired when the writer next takes a segment, by the thread that prepares
-/// them. A new segment reuses the file of a retired one, if no process reads it.
+/// Released segments are retired when the log next enters a segment, by a thread of its
+/// writer. A new segment reuses the file of a retired one, if no process reads it.
 #[derive(Clone, Debug, Default)]
 pub struct Retirement(Arc<AtomicU64>);
 
@@ -71,19 +70,19 @@ impl Retention {
 /// # Errors
 /// [`StoreError::Unreadable`] if the log is damaged at its new beginning, or an error of the
 /// operating system. Then no further segment is retired.
-pub(crate) fn retire(log: &Log, below: Position, sync: &mut SegmentSync) -> Result<(), StoreError> {
-    let committed = log.committed();
+pub(crate) fn retire(log: &Log, below: Position) -> Result<(), StoreError> {
+    let committed = log.committed().min(log.memory.durable().unwrap_or(Position(u64::MAX)));
     if committed <= log.beginning().end {
         return Ok(());
     }
-    // The log keeps at least the segment of its last frame.
+    // The log keeps at least the segment of its last durable frame.
     let first = log.segment_number(below.min(Position(committed.0 - 1)));
     let segment_bytes = log.memory.segment_bytes();
     if first * segment_bytes <= log.beginning().end.0 {
         return Ok(());
     }
     let chain = chain_before(log, first)?;
-    sync.sync(log, first)?;
+    log.sync_file(first)?;
     beginning::store(log.memory.directory(), &chain)?;
     log.begin_after(chain);
     discard(log)
@@ -132,8 +131,8 @@ pub(crate) fn chain_before(log: &Log, number: u64) -> Result<FrameChain, StoreEr
     let first = boundary.plus(SEGMENT_HEADER_BYTES);
     let (mut held, mut next_held) = (None, None);
     let last_line = Position(boundary.0 - LINE_BYTES as u64);
-    let segment = hold(log, &mut held, last_line, Pages::Old)?;
-    let next = frame_at(log, hold(log, &mut next_held, first, Pages::Old)?, first, Pages::Old)?;
+    let segment = hold(log, &mut held, last_line)?;
+    let next = frame_at(log, hold(log, &mut next_held, first)?, first)?;
     loop {
         if let Some(last) = last_frame(log, segment, next.header) {
             return Ok(FrameChain { end: boundary, ..last.chain(segment_bytes) });
@@ -148,12 +147,12 @@ fn last_frame<'a>(log: &Log, segment: &'a LogSegment, next: &FrameHeader) -> Opt
     let latest = Position(next.start.0 - SEGMENT_HEADER_BYTES - FRAME_BYTES_MAX);
     let mut start = Position(latest.0 - FRAME_BYTES_MAX);
     while start <= latest {
-        if segment.load(log, start, LINE_BYTES as u64, Pages::Old).is_err() {
+        if segment.load(log, start, LINE_BYTES as u64).is_err() {
             start = next_block(start);
             continue;
         }
-        if let Ok(header) = segment.header(log, start, Pages::Old)
-            && let Ok(payload) = segment.payload(log, header, Pages::Old)
+        if let Ok(header) = segment.header(log, start)
+            && let Ok(payload) = segment.payload(log, header)
             && chain_hash(header, payload) == next.previous_hash
         {
             return Some(Frame { header, payload });

@@ -64,9 +64,9 @@ pub struct Control {
 /// succeed.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct FailedSyncs {
-    /// A sync of the command log failed, after the durable position.
+    /// A write or a sync of a running node failed, after the durable position.
     pub commands: bool,
-    /// A sync of the event log failed, at any position.
+    /// A sync of the event log's files failed, at any position.
     pub events: bool,
 }
 
@@ -302,14 +302,12 @@ impl ControlFile {
     }
 
     /// Stores the state with which a node starts, as [`ControlFile::store`] does. The node has
-    /// written its commands again, so failed syncs of the command log no longer matter. Failed
-    /// syncs of the event log matter until the machine has restarted, which `has_forgotten` says.
+    /// written its logs again, so failed syncs no longer matter.
     ///
     /// # Errors
     /// As [`ControlFile::store`].
-    pub fn begin(&mut self, state: &Control, has_forgotten: bool) -> Result<(), ControlError> {
-        let events = self.failed_syncs.events && !has_forgotten;
-        self.failed_syncs = FailedSyncs { commands: false, events };
+    pub fn begin(&mut self, state: &Control) -> Result<(), ControlError> {
+        self.failed_syncs = FailedSyncs::default();
         self.store(*state)
     }
 

@@ -14,7 +14,8 @@ use rialto_control_plane::registry::{
     Expect, Grant, Registry, RegistryError, Role, Write, Writer, renew_grants,
 };
 use rialto_engine::Engine;
-use rialto_event_store::sync_committed;
+use rialto_event_store::Reader;
+use rialto_protocol::types::Position;
 use rialto_protocol::types::event::{PortDefined, VersionActivated};
 use rialto_protocol::types::{ClusterKey, Line, Record as _, Rules, Table};
 use rialto_runtime::ring::Producer;
@@ -32,7 +33,8 @@ pub(crate) struct KeyRing {
     host: u32,
     path: PathBuf,
     control: PathBuf,
-    commands: PathBuf,
+    /// A reader of the command log's writer.
+    commands: Reader,
     /// The keys in force, which the file has too.
     file: KeyFile,
     /// The ring that the gateways and the replica share.
@@ -57,6 +59,7 @@ impl KeyRing {
         config: &Config,
         ring: &ClusterKey,
         engine: &Engine,
+        commands: &Reader,
     ) -> Result<Option<Self>, ConfigError> {
         let Some(venue) = config.venue() else { return Ok(None) };
         let path = config.control().cluster_key_file.clone();
@@ -69,7 +72,7 @@ impl KeyRing {
             venue: venue.clone(),
             host: config.node().id,
             path,
-            commands: config.logs().commands(),
+            commands: commands.clone(),
             control: config.control().directory.clone(),
             file,
             ring: ring.clone(),
@@ -131,7 +134,8 @@ impl KeyRing {
         if file != self.file {
             if self.file.ids().iter().any(|id| !file.ids().contains(id)) {
                 // A power cut must not take the log back to rows that need the dropped key.
-                sync_committed(&self.commands)
+                self.commands
+                    .sync_between(Position::FIRST, self.commands.committed())
                     .map_err(|why| RegistryError::File(why.to_string()))?;
             }
             // The file first: after a crash the node must have every key that it has confirmed.

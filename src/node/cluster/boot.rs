@@ -10,7 +10,8 @@ use rialto_consensus::{
 use rialto_control_plane::requests::Queue;
 use rialto_engine::{Engine, VERSION_MAX};
 use rialto_event_store::{
-    Control, ControlFile, Journal, JournalOptions, Snapshots, StoreError, Writer, is_blank_log,
+    Control, ControlFile, HotPlace, Journal, JournalOptions, Snapshots, StoreError, Writer,
+    is_blank_log,
 };
 use rialto_protocol::types::{ClusterKey, Line, Nanos};
 use rialto_restart::RestartError;
@@ -58,7 +59,6 @@ impl Starting for StartingMember {
             Some(_) => open_image(config, control, open)?,
             None => open_commands(config, control, OnLoss::at_start(new_incarnation), open)?,
         };
-        log.writer().prepare_more_segments(config.logs().refuse_orders_percent);
         // The control file records only committed frames as durable.
         if let Some(known) = control.state().filter(|_| !new_incarnation) {
             log.commit_below(known.durable);
@@ -109,6 +109,10 @@ impl Starting for StartingMember {
             return Err(RestartError::MarketIncomplete { directory }.into());
         }
         Ok(())
+    }
+
+    fn use_hot_segments(&mut self, place: &HotPlace) -> Result<(), StoreError> {
+        self.log.use_hot_segments(place)
     }
 
     fn open_journal(&mut self, options: JournalOptions) -> Result<&Journal, StoreError> {

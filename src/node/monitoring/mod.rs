@@ -6,6 +6,7 @@ pub(crate) mod duty;
 pub(crate) mod graces;
 pub(crate) mod health;
 pub(crate) mod host;
+pub(crate) mod hot;
 pub(crate) mod journal;
 pub(crate) mod latency;
 pub(crate) mod observing;

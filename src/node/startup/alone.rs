@@ -1,7 +1,9 @@
 //! The parts of a start that only a node without a cluster has: it commits its whole log, begins a
 //! new term, and after a loss a new session.
 
-use rialto_event_store::{Control, ControlFile, Journal, JournalOptions, StoreError, Writer};
+use rialto_event_store::{
+    Control, ControlFile, HotPlace, Journal, JournalOptions, StoreError, Writer,
+};
 use rialto_protocol::types::command::{CommandHeader, TermStart};
 use rialto_protocol::types::{Line, Position, SessionId};
 use rialto_restart::RestartError;
@@ -80,6 +82,10 @@ impl Starting for StartingAlone {
 
     fn writer(&self) -> &Writer {
         &self.log
+    }
+
+    fn use_hot_segments(&mut self, place: &HotPlace) -> Result<(), StoreError> {
+        self.log.use_hot_segments(place)
     }
 
     fn open_journal(&mut self, options: JournalOptions) -> Result<&Journal, StoreError> {

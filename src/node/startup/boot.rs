@@ -5,8 +5,8 @@ use std::path::PathBuf;
 use rialto_config::{Config, secrets};
 use rialto_engine::{IndexSeed, OnClose};
 use rialto_event_store::{
-    Control, ControlFile, Durability, Journal, JournalOptions, LogKind, Options, Snapshots,
-    StoreError, Writer,
+    Control, ControlFile, Durability, HotPlace, Journal, JournalOptions, LogKind, Options,
+    Snapshots, StoreError, Writer,
 };
 use rialto_protocol::types::command::VenueLimits;
 use rialto_protocol::types::{ClusterKey, Line, Nanos, SessionId};
@@ -63,6 +63,8 @@ pub(crate) trait Starting: Sized {
     fn check_market(&self, _occasion: Occasion<'_>, _commands: &[Line]) -> Result<(), NodeError> {
         Ok(())
     }
+
+    fn use_hot_segments(&mut self, place: &HotPlace) -> Result<(), StoreError>;
 
     fn open_journal(&mut self, options: JournalOptions) -> Result<&Journal, StoreError>;
 
@@ -141,7 +143,7 @@ fn take_steps<Node: Starting>(
     // 3. Judge the command log, recover it, and open it. All that was found then goes to the disk,
     // beside the next steps.
     let (mut node, opened) = Node::open(occasion, &mut control)?;
-    let Opened { verdict, is_empty, state, .. } = opened;
+    let Opened { is_empty, state, .. } = opened;
     let whole_sync = WholeSync::begin(config)?;
 
     // 4. An empty log begins with the market. Any other has its limits already.
@@ -160,6 +162,7 @@ fn take_steps<Node: Starting>(
     let events = open_events(occasion, node.writer(), &opened, &limits)?;
 
     // 6. Record this run. A journal that is on begins with the whole log on the disk.
+    node.use_hot_segments(&config.logs().hot)?;
     let (durability, durability_switch) = first_durability(config, &state, is_volatile);
     let options = JournalOptions {
         durability,
@@ -176,7 +179,7 @@ fn take_steps<Node: Starting>(
         is_in_step: journal.is_some(),
         ..state
     };
-    control.begin(&running, !verdict.has_memory)?;
+    control.begin(&running)?;
     journal.map_or(Ok(()), Journal::note_id_is_recorded)?;
     let journal = journal.map(Journal::monitor);
     let control = SharedControl::new(control);

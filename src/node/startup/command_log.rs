@@ -21,7 +21,7 @@ use crate::cluster::{has_received_image, incarnation_by_the_clock, renounced};
 use crate::startup::locks::{open_control, when_unlocked};
 use crate::startup::logs::{Landmarks, landmarks};
 use crate::startup::progress::Progress;
-use crate::startup::unsynced::write_commands_again;
+use crate::startup::unsynced::{write_commands_again, write_events_again, write_hot_segments_out};
 use crate::storage::durable::RENOUNCED;
 use crate::storage::scrub::other_hosts;
 
@@ -110,6 +110,7 @@ pub(crate) fn open_commands<Log>(
     let has_memory = has_kept_memory(&config.logs().commands(), control.state())?;
     if has_memory {
         write_commands_again(config, control)?;
+        write_events_again(config, control)?;
     }
     let mut recovery = Recovery { config, control, on_loss, has_memory };
     match recovery.open(&open) {
@@ -123,6 +124,7 @@ pub(crate) fn open_commands<Log>(
             } else {
                 return Err(damage.into());
             }
+            write_hot_segments_out(config, recovery.control)?;
             remove(&config.logs().commands().join(POSITIONS_FILE))?;
             recovery.open(&open)
         }
@@ -180,7 +182,8 @@ impl Recovery<'_> {
             found.known = self.renounce(&found)?;
         }
 
-        // 3. Give the segments the frames of the journal.
+        // 3. Give the segments' files the frames of the hot segments, and those of the journal.
+        write_hot_segments_out(self.config, self.control)?;
         if let Some(journaled) = &found.journaled {
             when_unlocked(|| journaled.copy_to_segments())?;
             if !journaled.is_in_segments() {

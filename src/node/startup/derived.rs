@@ -100,6 +100,7 @@ pub(crate) fn recover(
         events = open_empty(config, limits.event_segment_bytes, now)?;
         existing = events.reader();
     }
+    events.use_hot_segments(&config.logs().hot)?;
     let reader = events.reader();
     let held = Held::new(commands, &events);
     // From the snapshot's engine, before later commands change it. Damage before the snapshot

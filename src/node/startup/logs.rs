@@ -68,16 +68,15 @@ pub(crate) fn open_log(
     config: &Config,
     options: Options,
 ) -> Result<(Writer, Recovered), NodeError> {
-    let (writer, recovered) = match open_with(config, options, Writer::open_watched) {
+    let opened = match open_with(config, options, Writer::open_watched) {
         Err(StoreError::SegmentSize { found, wanted, .. }) => {
             warn!(log = %options.kind, found, wanted, "the configured segment size differs from \
                                                        the log's, which stays in force");
             open_with(config, Options { segment_bytes: found, ..options }, Writer::open_watched)
         }
         opened => opened,
-    }?;
-    writer.prepare_more_segments(config.logs().refuse_orders_percent);
-    Ok((writer, recovered))
+    };
+    Ok(opened?)
 }
 
 /// A function like [`Writer::open_watched`].

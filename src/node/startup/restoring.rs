@@ -141,7 +141,7 @@ pub fn begin_generation(
     if let Some(identity) = identity {
         identity.store(&config.control().directory).map_err(NodeError::Identity)?;
     }
-    file.begin(&Control { clean: true, durability: logs.durability, ..state }, true)?;
+    file.begin(&Control { clean: true, durability: logs.durability, ..state })?;
     remove_journal(config)?;
     log.commit(frames.chain.end);
     let session = engine.day().map(|day| day.session);

@@ -1,4 +1,4 @@
-//! Puts on the disk what a start finds only in the page cache, before the node relies on it.
+//! Puts on the disk what a start finds only in memory, before the node relies on it.
 
 use std::collections::BTreeMap;
 use std::os::unix::fs::MetadataExt as _;
@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use std::thread::{self, JoinHandle};
 
 use rialto_config::Config;
-use rialto_event_store::{ControlFile, FailedSyncs, StoreError, write_again};
+use rialto_event_store::{ControlFile, FailedSyncs, StoreError, write_again, write_out};
 use rialto_protocol::types::Position;
 use rialto_runtime::sys::file::{is_volatile, sync_file_system, sync_output};
 use tracing::{info, warn};
@@ -18,6 +18,18 @@ use crate::storage::durable::SharedControl;
 /// Bytes below the durable position that are written again after a failed sync. A disk that runs
 /// full may drop writes that it confirmed shortly before it reports an error.
 const DOUBTED_BYTES: u64 = 64 << 20;
+
+/// Gives the files of both logs the frames that a killed node has left in hot segments.
+pub(crate) fn write_hot_segments_out(
+    config: &Config,
+    control: &ControlFile,
+) -> Result<(), NodeError> {
+    let doubted_bytes = if control.failed_syncs().commands { DOUBTED_BYTES } else { 0 };
+    for directory in [config.logs().commands(), config.logs().events()] {
+        when_unlocked(|| write_out(&directory, doubted_bytes))?;
+    }
+    Ok(())
+}
 
 /// After an unclean end, writes the command log from its durable position on to the disk again. A
 /// sync may have failed, and Linux reports that only once.
@@ -40,6 +52,15 @@ pub(crate) fn write_commands_again(
         info!(from, "unclean end of the last process: writing the last commands to the disk again");
     }
     Ok(when_unlocked(|| write_again(&directory, Position(from), has_failed))?)
+}
+
+/// Writes the whole event log to the disk again, if a sync of its files has failed.
+pub(crate) fn write_events_again(config: &Config, control: &ControlFile) -> Result<(), NodeError> {
+    if !control.failed_syncs().events {
+        return Ok(());
+    }
+    warn!("a sync of the event log had failed: writing it to the disk again");
+    Ok(when_unlocked(|| write_again(&config.logs().events(), Position::FIRST, true))?)
 }
 
 /// Syncs the file systems of the logs and the snapshots while the start goes on. `mv`, `cp` and

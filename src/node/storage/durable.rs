@@ -1,17 +1,14 @@
 //! The thread that makes the committed commands durable in the log's segments, and records its
 //! progress in the control file. While the journal is on, each such step is a checkpoint.
 //!
-//! The thread must not get a lower priority. It maps files, and if it starved while it held the
-//! process's `mmap_lock`, the order thread would block at its next page fault.
+//! The thread must not get a lower priority: it shares locks with the stages' readers.
 
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::thread::{self, JoinHandle};
 use std::time::{Duration, Instant};
 
-use rialto_config::Config;
 use rialto_event_store::{
-    BackgroundSync, BackgroundSyncParts, Control, ControlError, ControlFile, FailedSyncs,
-    JournalMonitor, Reader, Watermark,
+    Control, ControlError, ControlFile, FailedSyncs, JournalMonitor, Reader, StoreError, Watermark,
 };
 use rialto_protocol::types::Position;
 use rialto_runtime::agent::StopFlag;
@@ -20,17 +17,14 @@ use rialto_runtime::sys::file::BootId;
 
 use crate::{DurabilitySwitch, NodeError};
 
-/// Interval between syncs of the pages that the sequencer has filled.
-const SYNC_INTERVAL: Duration = Duration::from_millis(5);
-/// That interval after a sync that found no filled page.
-const IDLE_INTERVAL: Duration = Duration::from_millis(50);
-/// Interval between syncs that cover the whole log, including the page that is still being filled,
-/// and that update the control file. So a command becomes durable after about this time, unless
-/// the disk is slow.
-const RECORD_INTERVAL: Duration = Duration::from_millis(100);
-
+/// How often the thread looks whether a sync is due, while the log grows and while it does not.
+const BUSY_POLL_INTERVAL: Duration = Duration::from_millis(5);
+const IDLE_POLL_INTERVAL: Duration = Duration::from_millis(50);
+/// Interval between syncs while the journal is off. So a command becomes durable after about this
+/// time, unless the disk is slow.
+const SYNC_INTERVAL: Duration = Duration::from_millis(100);
 /// The longest interval between two checkpoints. More frequent syncs would delay the journal's
-/// writes, and each would cost the order thread a page fault.
+/// writes.
 const CHECKPOINT_INTERVAL: Duration = Duration::from_secs(1);
 
 /// The boot id in the control file of a node that no longer trusts its memory. No real boot has it,
@@ -78,11 +72,6 @@ impl SharedControl {
         if known == Some(changed) { Ok(()) } else { control.store(changed) }
     }
 
-    /// The logs with a failed sync.
-    pub(crate) fn failed_syncs(&self) -> FailedSyncs {
-        self.lock().failed_syncs()
-    }
-
     /// Applies `change` to the set of logs with a failed sync, and records the result.
     pub(crate) fn note_failed_syncs(
         &self,
@@ -103,8 +92,9 @@ impl SharedControl {
 pub(crate) struct BackgroundParts {
     /// How far the command log was durable when the node started.
     pub(crate) durable: Watermark,
-    /// The reader that shares the sequencer's mapping of the log.
-    pub(crate) writers_reader: Reader,
+    /// Readers of the two logs' writers.
+    pub(crate) commands: Reader,
+    pub(crate) events: Reader,
     pub(crate) control: SharedControl,
     pub(crate) journal: JournalMonitor,
     /// `None` if commits always wait for the disk.
@@ -121,23 +111,9 @@ pub(crate) struct Background {
 }
 
 impl Background {
-    pub(crate) fn start(config: &Config, parts: BackgroundParts) -> Result<Self, NodeError> {
-        let log = BackgroundSync::open(BackgroundSyncParts {
-            // This thread opens its own reader, as another process would: a stage must never wait
-            // for a lock that this thread holds while it opens a file.
-            reader: Reader::open(&config.logs().commands())?,
-            durable: parts.durable,
-            writers_reader: Some(&parts.writers_reader),
-        })?;
+    pub(crate) fn start(parts: BackgroundParts) -> Result<Self, NodeError> {
         let has_failed = StopFlag::default();
-        let syncer = SegmentSyncer {
-            has_failed: has_failed.clone(),
-            log,
-            control: parts.control,
-            journal: parts.journal,
-            durability_switch: parts.durability_switch,
-            published: parts.published,
-        };
+        let syncer = SegmentSyncer { has_failed: has_failed.clone(), parts };
         let stop = StopFlag::default();
         let asked = stop.clone();
         let thread = thread::Builder::new()
@@ -147,7 +123,7 @@ impl Background {
         Ok(Self { thread, stop, has_failed })
     }
 
-    /// Whether the node must stop, because a sync failed or the journal has lost its name.
+    /// Whether the node must stop, because a sync failed or a file has lost its name.
     pub(crate) fn has_failed(&self) -> bool {
         self.has_failed.is_set() || self.thread.is_finished()
     }
@@ -163,61 +139,64 @@ impl Background {
 struct SegmentSyncer {
     /// Asks the node to stop.
     has_failed: StopFlag,
-    log: BackgroundSync,
-    control: SharedControl,
-    journal: JournalMonitor,
-    durability_switch: Option<DurabilitySwitch>,
-    published: CounterBlock,
+    parts: BackgroundParts,
 }
 
 impl SegmentSyncer {
     fn run(mut self, stop: &StopFlag) -> Result<(), NodeError> {
-        let mut recorded_at = Instant::now();
-        let mut synced = None;
+        let mut synced_at = Instant::now();
+        let mut committed = self.parts.commands.committed();
         while !stop.is_set() {
-            let is_journaling = self.journal.is_on();
-            let interval = if is_journaling { CHECKPOINT_INTERVAL } else { RECORD_INTERVAL };
-            let mut durable = synced;
-            if recorded_at.elapsed() >= interval || self.journal.wants_checkpoint() {
-                recorded_at = Instant::now();
-                durable = Some(self.sync_and_record()?);
-                self.check_journal_name(stop)?;
-            } else if !is_journaling {
-                durable = Some(self.journal.checkpoint(|| self.log.sync())?);
+            let journal = &self.parts.journal;
+            let interval = if journal.is_on() { CHECKPOINT_INTERVAL } else { SYNC_INTERVAL };
+            if synced_at.elapsed() >= interval || journal.wants_checkpoint() {
+                synced_at = Instant::now();
+                self.sync_and_record()?;
+                if let Err(error) = self.check_files() {
+                    return self.end_node(error, stop);
+                }
             }
             self.record_durability()?;
 
-            let is_idle = std::mem::replace(&mut synced, durable) == durable;
-            let pause = if is_idle { IDLE_INTERVAL } else { SYNC_INTERVAL };
-            thread::sleep(pause.min(interval.saturating_sub(recorded_at.elapsed())));
+            let before = std::mem::replace(&mut committed, self.parts.commands.committed());
+            let pause = if before == committed { IDLE_POLL_INTERVAL } else { BUSY_POLL_INTERVAL };
+            thread::sleep(pause.min(interval.saturating_sub(synced_at.elapsed())));
         }
-        self.sync_and_record().map(drop)
+        self.sync_and_record()
     }
 
     /// Makes all committed commands durable, and records that.
-    fn sync_and_record(&mut self) -> Result<Watermark, NodeError> {
-        let end = self.journal.checkpoint_limit(self.log.committed());
-        let durable = self.journal.checkpoint(|| self.log.sync_to(end))?;
-        self.control.update(|state| Control {
+    fn sync_and_record(&mut self) -> Result<(), NodeError> {
+        let BackgroundParts { durable, commands, control, journal, published, .. } =
+            &mut self.parts;
+        let end = journal.checkpoint_limit(commands.committed());
+        *durable = journal.checkpoint(|| commands.checkpoint(*durable, end))?;
+        control.update(|state| Control {
             durable: durable.position,
             durable_sequence: durable.sequence,
             ..state
         })?;
         // The counters change as often as the control file.
-        self.published.publish_now(&DurableCounters {
+        published.publish_now(&DurableCounters {
             position: durable.position.0,
             sequence: durable.sequence,
         });
-        Ok(durable)
+        Ok(())
     }
 
-    /// Ends the node if its journal has lost its name. The node then stops in order, so this thread
-    /// still makes the last checkpoint.
-    fn check_journal_name(&mut self, stop: &StopFlag) -> Result<(), NodeError> {
-        let Err(error) = self.journal.check_name() else { return Ok(()) };
+    /// Fails if events cannot reach the disk, or if the journal or hot segments have lost their
+    /// names.
+    fn check_files(&self) -> Result<(), StoreError> {
+        self.parts.journal.check_name()?;
+        self.parts.commands.check_hot_segments()?;
+        self.parts.events.check_hot_segments()
+    }
+
+    /// Lets the node stop in order, and still makes the last checkpoint.
+    fn end_node(mut self, error: StoreError, stop: &StopFlag) -> Result<(), NodeError> {
         self.has_failed.stop();
         while !stop.is_set() {
-            thread::sleep(SYNC_INTERVAL);
+            thread::sleep(BUSY_POLL_INTERVAL);
         }
         self.sync_and_record()?;
         Err(error.into())
@@ -226,9 +205,9 @@ impl SegmentSyncer {
     /// Stores the durability in the control file, if a change between two trading days waits for
     /// that. A node that has given up its incarnation stores none.
     fn record_durability(&self) -> Result<(), ControlError> {
-        let Some(switch) = &self.durability_switch else { return Ok(()) };
+        let Some(switch) = &self.parts.durability_switch else { return Ok(()) };
         switch.record(|durability| {
-            self.control.update(|state| match state.boot_id {
+            self.parts.control.update(|state| match state.boot_id {
                 RENOUNCED => state,
                 _ => Control { durability, ..state },
             })

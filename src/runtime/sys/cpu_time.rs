@@ -33,15 +33,6 @@ fn read(clock: libc::clockid_t) -> Nanos {
     Nanos(whole.0 + time.tv_nsec.cast_unsigned())
 }
 
-/// The page faults of the calling thread since its start.
-pub(super) fn thread_page_faults() -> u64 {
-    // SAFETY: the structure consists of integers, for which zero is valid.
-    let mut usage: libc::rusage = unsafe { std::mem::zeroed() };
-    // SAFETY: the call only writes the structure. It cannot fail with these arguments.
-    unsafe { libc::getrusage(libc::RUSAGE_THREAD, &raw mut usage) };
-    (usage.ru_minflt + usage.ru_majflt).cast_unsigned()
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -209,19 +209,10 @@ pub fn free_bytes(path: &Path) -> io::Result<u64> {
 /// # Errors
 /// An error of the operating system.
 pub fn used_percent(path: &Path) -> io::Result<u64> {
-    used_percent_with(path, 0)
-}
-
-/// The [`used_percent`] that the file system would have with `more_bytes` in it.
-///
-/// # Errors
-/// An error of the operating system.
-pub fn used_percent_with(path: &Path, more_bytes: u64) -> io::Result<u64> {
     let answer = statvfs(path)?;
     let used = answer.f_blocks.saturating_sub(answer.f_bfree);
     let all = used.saturating_add(answer.f_bavail);
-    let more = more_bytes.div_ceil(answer.f_frsize.max(1));
-    Ok(used.saturating_add(more).saturating_mul(100).checked_div(all).unwrap_or(100))
+    Ok(used.saturating_mul(100).checked_div(all).unwrap_or(100))
 }
 
 fn statvfs(path: &Path) -> io::Result<libc::statvfs> {
@@ -311,12 +302,7 @@ fn file_system(path: &Path) -> io::Result<i64> {
 /// # Errors
 /// An error of the operating system.
 pub fn drop_cached(file: &File) -> io::Result<()> {
-    drop_cached_from(file, 0)
-}
-
-/// As [`drop_cached`], for the pages that lie wholly after `offset`.
-pub(super) fn drop_cached_from(file: &File, offset: u64) -> io::Result<()> {
-    advise(file, offset, 0, libc::POSIX_FADV_DONTNEED)
+    advise(file, 0, 0, libc::POSIX_FADV_DONTNEED)
 }
 
 /// Calls `posix_fadvise` for `bytes` bytes from `offset` on; 0 = up to the end of the file.

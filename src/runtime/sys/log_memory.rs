@@ -12,9 +12,11 @@
 //!    exist.
 //! 5. Every process that maps a segment holds a shared lock (`flock`) on its file as long as the
 //!    mapping exists. The file of a retired segment is written again only under the exclusive lock,
-//!    which is possible only if no process maps it.
+//!    which is possible only if no process maps it. So is that of a segment that is no longer hot.
 //! 6. A [`LogWriter`] never writes before the append position. It lowers that position, and ends,
 //!    only under a lock that [`AppendedLines`] holds while it copies.
+//! 7. A mapping that [is stale](Segment::is_stale) may lack committed bytes, or get them later.
+//!    Readers ask that after they load the commit position, and then map the segment again.
 //!
 //! A disk that returns other bytes breaks rule 3, and so does the repair that puts the committed
 //! ones back. Readers use such bytes only for a checksum, which fails until all are back.
@@ -24,27 +26,27 @@
 //! rule 3. So only the node's user should have write access to the directory. A full disk is
 //! harmless on file systems that write in place (ext4, XFS, tmpfs), because every byte is allocated
 //! before it is mapped. Copy-on-write file systems (btrfs, ZFS) may need new space for any write,
-//! so a full disk kills the process there: do not use them for logs.
+//! so a full disk kills a process that writes a mapping of their files.
 
 mod appended;
 mod creating;
+mod hot;
 
 use std::fs::File;
 use std::io;
 use std::ops::Range;
 use std::path::{Path, PathBuf};
-use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex, PoisonError, Weak};
+use std::sync::{Arc, Mutex, PoisonError, RwLock, Weak};
 
-use memmap2::{Advice, MmapOptions, MmapRaw, UncheckedAdvice};
+use memmap2::{Advice, MmapOptions, MmapRaw};
 use rialto_protocol::types::{LINE_BYTES, Line, Position};
 use zerocopy::FromBytes;
 
 pub use self::appended::AppendedLines;
 pub use self::creating::Pace;
+pub use self::hot::{HotPlace, HotSegments, remove_hot_segments, remove_with_hot_segments};
 use super::file::{self, DirectoryLock, Presence};
-use super::log_positions::{APPEND_WORD, COMMIT_WORD, Positions, WriterState};
-use super::log_prefault::Prefaulter;
+use super::log_positions::{APPEND_WORD, COMMIT_WORD, HotRange, Positions, WriterState};
 use super::memory::{is_sparing, prefetch_at};
 use super::sectors::{BLOCK_BYTES, cache_alone};
 
@@ -65,11 +67,9 @@ pub struct LogMemory {
     bound: Bound,
     /// Whether the file system is in memory, so that nothing is written back.
     is_volatile: bool,
-    /// See [`LogWriter::allow_large_folios`].
-    has_large_folios: AtomicBool,
-    mapped: Mutex<Vec<Weak<Segment>>>,
+    mapped: Mutex<Vec<(u64, Weak<Segment>)>>,
     /// The lock of rule 6. It is set when the writer ends.
-    retraction: Mutex<bool>,
+    retraction: RwLock<bool>,
 }
 
 /// Which part of the log may be read.
@@ -77,8 +77,30 @@ pub struct LogMemory {
 enum Bound {
     /// The part before the commit position.
     Live(Positions),
-    /// Everything, because the lock excludes writers.
-    Frozen(DirectoryLock),
+    /// Everything, because the lock excludes writers. The last one may have left hot segments.
+    Frozen { lock: DirectoryLock, left: Option<Positions> },
+}
+
+/// The open file of a segment, with a shared lock.
+#[derive(Debug)]
+pub struct SegmentFile {
+    /// The hot segment if there is one, and otherwise the file in the log's directory.
+    pub file: File,
+    /// Which of the two it is.
+    pub is_hot: bool,
+    /// The count of the positions file before it was opened.
+    starts: u64,
+}
+
+/// The part of a log that a dead writer has left in hot segments.
+#[derive(Clone, Copy, Debug)]
+pub struct HotLeft {
+    /// The beginning of the first hot segment.
+    pub start: Position,
+    /// The files of the segments are durable up to here.
+    pub durable: Position,
+    /// The append position.
+    pub end: Position,
 }
 
 impl LogMemory {
@@ -96,14 +118,15 @@ impl LogMemory {
     #[must_use]
     pub fn frozen(lock: DirectoryLock, segment_bytes: u64) -> Arc<Self> {
         let directory = lock.path().to_owned();
-        Self::new(&directory, segment_bytes, Bound::Frozen(lock))
+        let left = Positions::of_this_boot(&directory).ok().flatten();
+        Self::new(&directory, segment_bytes, Bound::Frozen { lock, left })
     }
 
     /// Returns the lock of a frozen log, if none of its segments is in use.
     #[must_use]
     pub fn into_lock(self: Arc<Self>) -> Option<DirectoryLock> {
         match Arc::into_inner(self)?.bound {
-            Bound::Frozen(lock) => Some(lock),
+            Bound::Frozen { lock, .. } => Some(lock),
             Bound::Live(_) => None,
         }
     }
@@ -115,68 +138,92 @@ impl LogMemory {
             segment_bytes,
             bound,
             is_volatile,
-            has_large_folios: AtomicBool::new(false),
             mapped: Mutex::default(),
-            retraction: Mutex::new(false),
+            retraction: RwLock::new(false),
         })
     }
 
-    /// Whether segments are prefaulted whole, with huge pages if possible. On a disk that would
-    /// write each segment twice, and a sync would write 2 MiB for one order.
-    fn is_prefaulted_whole(&self) -> bool {
-        self.is_volatile && !is_sparing()
+    /// The append position of the log in `directory`, if a writer of this boot has hot segments of
+    /// it, or has left some.
+    ///
+    /// # Errors
+    /// An error of the operating system.
+    pub fn hot_end(directory: &Path) -> io::Result<Option<Position>> {
+        let positions = Positions::of_this_boot(directory)?.filter(|it| it.hot().is_some());
+        Ok(positions.map(|positions| Position(positions.load(APPEND_WORD))))
     }
 
-    /// The advice that makes pages writable. A file in memory has no writeback, so a read fault
-    /// does that, for 16 pages at once.
-    const fn populate(&self) -> Advice {
-        if self.is_volatile { Advice::PopulateRead } else { Advice::PopulateWrite }
-    }
-
-    /// Prefaults the pages of these positions for writing, as far as the writer has mapped them.
-    /// It changes no byte, and a failure only leaves the page faults to the writer.
-    pub(super) fn prefault(&self, range: Range<u64>) {
-        self.advise(range, |map, at, bytes| map.advise_range(self.populate(), at, bytes));
-    }
-
-    /// As [`LogMemory::prefault`], for pages that are not in the cache yet.
-    pub(super) fn prefault_new(&self, range: Range<u64>) {
-        // Without readahead each fault would read its page alone. This advice reads all of them at
-        // once, and also makes only small folios.
-        if !self.is_volatile && !self.has_large_folios.load(Ordering::Relaxed) {
-            let read = |map: &MmapRaw, at, bytes| map.advise_range(Advice::WillNeed, at, bytes);
-            self.advise(range.clone(), read);
-        }
-        self.prefault(range);
-    }
-
-    /// Takes written pages out of the page tables, all at once. Writeback would protect them one by
-    /// one, and interrupt the writer's core for each.
-    pub fn release(&self, range: Range<u64>) {
-        if !self.is_volatile {
-            self.unmap_pages(range);
+    #[inline]
+    fn positions(&self) -> Option<&Positions> {
+        match &self.bound {
+            Bound::Live(positions) => Some(positions),
+            Bound::Frozen { left, .. } => left.as_ref(),
         }
     }
 
-    fn unmap_pages(&self, range: Range<u64>) {
-        // SAFETY: the mapping is shared, so the pages stay in the file's cache with their bytes,
-        // dirty as before, and the next access maps them again.
-        self.advise(range, |map, at, bytes| unsafe {
-            map.unchecked_advise_range(UncheckedAdvice::DontNeed, at, bytes)
-        });
+    #[inline]
+    fn live_positions(&self) -> &Positions {
+        match &self.bound {
+            Bound::Live(positions) => positions,
+            Bound::Frozen { .. } => unreachable!("a writer's log is live"),
+        }
     }
 
-    fn advise(&self, range: Range<u64>, advise: impl Fn(&MmapRaw, usize, usize) -> io::Result<()>) {
-        let numbers = range.start / self.segment_bytes..range.end.div_ceil(self.segment_bytes);
-        for segment in numbers.filter_map(|number| self.mapped(number)) {
-            let within =
-                |at: u64| to_usize(at.saturating_sub(segment.start)).min(segment.map.len());
-            let from = within(range.start);
-            let to = within(range.end);
-            if from < to {
-                let _only_for_speed = advise(&segment.map, from, to - from);
-            }
+    /// The numbers of the hot segments; `0..0` if there are none.
+    #[must_use]
+    pub fn hot_numbers(&self) -> Range<u64> {
+        self.positions().and_then(Positions::hot).map_or(0..0, |hot| hot.numbers)
+    }
+
+    /// Whether segment `number` is hot.
+    #[must_use]
+    pub fn is_hot(&self, number: u64) -> bool {
+        self.hot_numbers().contains(&number)
+    }
+
+    /// The position up to which the files are durable, while the log has hot segments.
+    #[must_use]
+    pub fn durable(&self) -> Option<Position> {
+        self.positions()?.durable()
+    }
+
+    /// Publishes a higher durable position. Only one thread of the writer's process may at a time.
+    pub fn raise_durable(&self, to: Position) {
+        assert!(self.durable() < Some(to), "only a cut lowers the durable position");
+        self.live_positions().set_durable(to);
+    }
+
+    /// As [`LogMemory::raise_durable`], before the frames after `end` are cut.
+    pub fn lower_durable(&self, end: Position) {
+        if self.durable() > Some(end) {
+            self.live_positions().set_durable(end);
         }
+    }
+
+    /// What a dead writer has left of a frozen log in hot segments.
+    #[must_use]
+    pub fn hot_left(&self) -> Option<HotLeft> {
+        let positions = self.positions()?;
+        let Range { start, end } = positions.hot()?.numbers;
+        Some(HotLeft {
+            start: Position(start * self.segment_bytes),
+            durable: positions.durable()?,
+            end: Position(positions.load(APPEND_WORD).min(end * self.segment_bytes)),
+        })
+    }
+
+    /// Sends all readers to the files, which must have the whole log, and removes the hot segments.
+    /// The caller has the log's exclusive lock.
+    ///
+    /// # Errors
+    /// An error of the operating system.
+    pub fn end_hot(&self) -> io::Result<()> {
+        let Some(range) = self.positions().and_then(Positions::hot) else { return Ok(()) };
+        match &self.bound {
+            Bound::Live(positions) => positions.end_hot(),
+            Bound::Frozen { .. } => Positions::to_change(&self.directory)?.end_hot(),
+        }
+        hot::remove_hot(&self.directory, &range)
     }
 
     /// The directory of the log.
@@ -203,7 +250,7 @@ impl LogMemory {
     pub fn committed(&self) -> Option<Position> {
         match &self.bound {
             Bound::Live(positions) => Some(Position(positions.load(COMMIT_WORD))),
-            Bound::Frozen(_) => None,
+            Bound::Frozen { .. } => None,
         }
     }
 
@@ -213,7 +260,7 @@ impl LogMemory {
     pub fn appended(&self) -> Option<Position> {
         match &self.bound {
             Bound::Live(positions) => Some(Position(positions.load(APPEND_WORD))),
-            Bound::Frozen(_) => None,
+            Bound::Frozen { .. } => None,
         }
     }
 
@@ -234,7 +281,7 @@ impl LogMemory {
     pub fn writer(&self) -> io::Result<WriterState> {
         match &self.bound {
             Bound::Live(positions) => positions.writer(),
-            Bound::Frozen(_) => Ok(WriterState::Closed),
+            Bound::Frozen { .. } => Ok(WriterState::Closed),
         }
     }
 
@@ -249,28 +296,68 @@ impl LogMemory {
         if let Some(segment) = self.mapped(number) {
             return Ok(segment);
         }
-        let file = File::open(segment_path(&self.directory, number))?;
-        file.try_lock_shared()?;
+        let opened = self.open_file(number)?;
         // Whole lines never extend beyond the file's last page, whose rest reads as zeroes.
-        let length = file.metadata()?.len().next_multiple_of(LINE_BYTES as u64);
+        let length = opened.file.metadata()?.len().next_multiple_of(LINE_BYTES as u64);
         let length = length.min(self.segment_bytes);
-        let map = MmapOptions::new().len(to_usize(length)).map_raw_read_only(&file)?;
-        if self.is_prefaulted_whole() {
+        let map = MmapOptions::new().len(to_usize(length)).map_raw_read_only(&opened.file)?;
+        if (self.is_volatile || opened.is_hot) && !is_sparing() {
             let _only_for_speed = map.advise(Advice::HugePage);
         }
-        Ok(self.register(Segment::new(self, number, file, map, false)))
+        Ok(self.register(Segment::new(self, number, opened, map, false)))
+    }
+
+    /// Opens the file that has the bytes of segment `number` now, for reading.
+    ///
+    /// # Errors
+    /// As [`LogMemory::segment`].
+    pub fn open_file(&self, number: u64) -> io::Result<SegmentFile> {
+        loop {
+            let starts = self.positions().map_or(0, Positions::starts);
+            let hot = self.positions().and_then(Positions::hot);
+            let Some(hot) = hot.filter(|hot| hot.numbers.contains(&number)) else {
+                let file = File::open(segment_path(&self.directory, number))?;
+                file.try_lock_shared()?;
+                return Ok(SegmentFile { file, is_hot: false, starts });
+            };
+            let opened = self.open_hot(&hot, number);
+            // A segment is given up before its file is reused or removed.
+            let now = self.positions().and_then(Positions::hot);
+            if now.is_some_and(|now| now.token == hot.token && now.numbers.contains(&number)) {
+                let file = opened.map_err(|error| self.cannot_see_hot(&error))?;
+                return Ok(SegmentFile { file, is_hot: true, starts });
+            }
+        }
+    }
+
+    fn open_hot(&self, hot: &HotRange, number: u64) -> io::Result<File> {
+        let [in_memory, beside] = hot.paths(&self.directory, number);
+        let file = File::open(in_memory).or_else(|error| File::open(beside).map_err(|_| error))?;
+        file.try_lock_shared()?;
+        Ok(file)
+    }
+
+    /// Its kind is never `NotFound`, which would pass for damage of the log.
+    fn cannot_see_hot(&self, error: &io::Error) -> io::Error {
+        let link = self.directory.join(super::log_positions::HOT_LINK);
+        io::Error::other(format!(
+            "its newest frames are in {}, which this process cannot read ({error}): give it the \
+             same view of that directory as the node has, and the group of the logs",
+            link.read_link().unwrap_or(link).display()
+        ))
     }
 
     fn mapped(&self, number: u64) -> Option<Arc<Segment>> {
         let mapped = self.mapped.lock().unwrap_or_else(PoisonError::into_inner);
-        mapped.iter().filter_map(Weak::upgrade).find(|segment| segment.number == number)
+        let of_number = mapped.iter().filter(|(mapped, _)| *mapped == number);
+        of_number.filter_map(|(_, segment)| segment.upgrade()).find(|it| !it.is_stale())
     }
 
     fn register(&self, segment: Segment) -> Arc<Segment> {
         let segment = Arc::new(segment);
         let mut mapped = self.mapped.lock().unwrap_or_else(PoisonError::into_inner);
-        mapped.retain(|other| other.strong_count() > 0);
-        mapped.push(Arc::downgrade(&segment));
+        mapped.retain(|(_, other)| other.strong_count() > 0);
+        mapped.push((segment.number, Arc::downgrade(&segment)));
         segment
     }
 }
@@ -286,12 +373,38 @@ pub struct Segment {
     /// Holds the shared lock. Declared after `map`, so that the mapping is removed first.
     file: File,
     writable: bool,
+    is_hot: bool,
+    /// See [`SegmentFile::starts`].
+    starts: u64,
 }
 
 impl Segment {
-    fn new(log: &Arc<LogMemory>, number: u64, file: File, map: MmapRaw, writable: bool) -> Self {
+    fn new(
+        log: &Arc<LogMemory>,
+        number: u64,
+        opened: SegmentFile,
+        map: MmapRaw,
+        writable: bool,
+    ) -> Self {
+        let SegmentFile { file, is_hot, starts } = opened;
         let start = number * log.segment_bytes;
-        Self { log: Arc::clone(log), number, start, map, file, writable }
+        Self { log: Arc::clone(log), number, start, map, file, writable, is_hot, starts }
+    }
+
+    /// Whether a reader must map the segment again: a writer has started or stopped since, or the
+    /// segment is no longer hot, and its memory is wanted back.
+    #[must_use]
+    #[inline]
+    pub fn is_stale(&self) -> bool {
+        let Bound::Live(positions) = &self.log.bound else { return false };
+        positions.starts() != self.starts || self.is_hot && self.number < positions.hot_first()
+    }
+
+    /// Whether the segment's pages are in memory, so that no read of them can fail or wait.
+    #[must_use]
+    #[inline]
+    pub fn is_resident(&self) -> bool {
+        self.is_hot || self.log.is_volatile
     }
 
     /// The segment's number in the log, from 0.
@@ -312,7 +425,7 @@ impl Segment {
         let end = at.0.checked_add(bytes as u64)?;
         let readable = match &self.log.bound {
             Bound::Live(positions) => end <= positions.load(COMMIT_WORD),
-            Bound::Frozen(_) => true,
+            Bound::Frozen { .. } => true,
         };
         if !readable {
             return None;
@@ -334,7 +447,7 @@ impl Segment {
     #[must_use]
     pub fn lines_from(&self, at: Position) -> &[Line] {
         assert!(
-            matches!(self.log.bound, Bound::Frozen(_)),
+            matches!(self.log.bound, Bound::Frozen { .. }),
             "only a frozen log can be read to its end"
         );
         let end = self.start + self.map.len() as u64;
@@ -359,14 +472,14 @@ impl Segment {
     }
 
     /// Loads the pages of these positions, as far as the file has them. Returns the first position
-    /// that the disk cannot read, if there is one. Unless the log is in memory, this is a system
+    /// that the disk cannot read, if there is one. Unless the segment is in memory, this is a system
     /// call. A page fault on a sector that the disk cannot read would end the process with SIGBUS.
     #[must_use]
     pub fn first_unreadable(&self, range: Range<Position>) -> Option<Position> {
         let within = |at: Position| at.0.saturating_sub(self.start).min(self.map.len() as u64);
         let from = within(range.start);
         let to = within(range.end);
-        if self.log.is_volatile || from >= to || self.populate(from..to) {
+        if self.is_resident() || from >= to || self.populate(from..to) {
             return None;
         }
         let is_readable = |block: u64| {
@@ -389,7 +502,6 @@ impl Segment {
 /// The only writer of a log.
 #[derive(Debug)]
 pub struct LogWriter {
-    _prefaulter: Option<Prefaulter>,
     log: Arc<LogMemory>,
     // Both are held until the last write is done. The lock is declared last, so that it is released
     // last.
@@ -415,15 +527,7 @@ impl LogWriter {
         assert!(lock.is_exclusive(), "a writer needs an exclusive lock");
         let (positions, presence) = Positions::start(lock.path(), begin, end)?;
         let log = LogMemory::new(lock.path(), segment_bytes, Bound::Live(positions));
-        let prefaulter =
-            (!log.is_prefaulted_whole()).then(|| Prefaulter::start(&log)).transpose()?;
-        Ok(Self { _prefaulter: prefaulter, log, _presence: presence, _lock: lock })
-    }
-
-    /// Lets readahead make large folios for the segments mapped from now on, where the file system
-    /// has them. They cost less CPU time, but a sync writes whole ones: only for rare syncs.
-    pub fn allow_large_folios(&self) {
-        self.log.has_large_folios.store(true, Ordering::Relaxed);
+        Ok(Self { log, _presence: presence, _lock: lock })
     }
 
     /// The log, for readers and for preparing segments.
@@ -439,14 +543,15 @@ impl LogWriter {
     /// An error of the operating system; [`io::ErrorKind::StorageFull`] if there is not enough
     /// space.
     pub fn open_segment(&mut self, number: u64) -> io::Result<Arc<Segment>> {
+        if self.log.is_hot(number) {
+            return self.log.segment(number);
+        }
         let path = segment_path(&self.log.directory, number);
         let file = File::options().read(true).write(true).open(path)?;
         file.try_lock_shared()?;
         file::allocate(&file, self.log.segment_bytes)?;
-        // Recovery has read the blank rest, and so brought it into the cache in large folios.
-        let used = self.appended().0.saturating_sub(number * self.log.segment_bytes);
-        file::drop_cached_from(&file, used)?;
-        self.log.map_to_write(number, file, Pace::AtOnce)
+        let opened = SegmentFile { file, is_hot: false, starts: self.positions().starts() };
+        self.log.map_to_write(number, opened, Pace::AtOnce)
     }
 
     /// Writes `lines` at position `at`. Readers do not see them before [`LogWriter::commit`].
@@ -556,7 +661,7 @@ impl LogWriter {
     /// If they are committed or were never appended, which is a defect of the caller.
     pub fn retract(&mut self, to: Position) {
         assert!((self.committed()..=self.appended()).contains(&to), "retraction to {to}");
-        let _no_copy = self.log.retraction.lock().unwrap_or_else(PoisonError::into_inner);
+        let _no_copy = self.log.retraction.write().unwrap_or_else(PoisonError::into_inner);
         self.positions().store(APPEND_WORD, to.0);
     }
 
@@ -598,17 +703,14 @@ impl LogWriter {
 
     #[inline]
     fn positions(&self) -> &Positions {
-        match &self.log.bound {
-            Bound::Live(positions) => positions,
-            Bound::Frozen(_) => unreachable!("`start` makes a live log"),
-        }
+        self.log.live_positions()
     }
 }
 
 impl Drop for LogWriter {
     /// Marks the log as closed in order, except after a panic.
     fn drop(&mut self) {
-        *self.log.retraction.lock().unwrap_or_else(PoisonError::into_inner) = true;
+        *self.log.retraction.write().unwrap_or_else(PoisonError::into_inner) = true;
         if !std::thread::panicking() {
             self.positions().close();
         }

@@ -1,13 +1,14 @@
 //! The positions file of a log: tells readers in all processes how far its writer is.
 //!
-//! It is not needed to recover a log. Contents from before the machine's boot, or from before the
-//! file system was mounted, are ignored, because the pages they refer to may have been only in
-//! memory.
+//! It also names the log's [hot segments](super::log_memory::HotSegments). Contents from before the
+//! machine's boot, or from before the file system was mounted, are ignored, because the pages they
+//! refer to may have been only in memory.
 
-use std::fs::File;
+use std::fs::{self, File};
 use std::io;
 use std::ops::Range;
-use std::path::Path;
+use std::os::unix::fs::MetadataExt as _;
+use std::path::{Path, PathBuf};
 
 use rialto_protocol::types::Position;
 
@@ -17,6 +18,29 @@ use super::{access_times, cache_mark, sectors};
 
 /// The name of the file in a log's directory.
 pub const POSITIONS_FILE: &str = "positions";
+
+/// The link in a log's directory to that of its hot segments, and the extension of their files.
+pub const HOT_LINK: &str = "hot";
+
+/// The hot segments of a log.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) struct HotRange {
+    /// Random for each writer, so that no other file can pass for one of these.
+    pub(super) token: u64,
+    pub(super) numbers: Range<u64>,
+}
+
+impl HotRange {
+    pub(super) fn file_name(token: u64, number: u64) -> String {
+        format!("{number:08}.{token:016x}.{HOT_LINK}")
+    }
+
+    /// Where a hot segment of the log in `directory` may be: in memory, or beside the log.
+    pub(super) fn paths(&self, directory: &Path, number: u64) -> [PathBuf; 2] {
+        let name = Self::file_name(self.token, number);
+        [directory.join(HOT_LINK).join(&name), directory.join(name)]
+    }
+}
 
 /// The commit position of the log in `directory`, if it was written since the machine's boot and
 /// since the file system was mounted.
@@ -51,11 +75,26 @@ pub(super) struct Positions {
 /// The size of the file.
 pub const POSITIONS_BYTES: u64 = 4096;
 const POSITIONS_MAGIC: u64 = u64::from_le_bytes(*b"RLPOSIT1");
+/// The magic while the log has hot segments. Release 0.2.0 takes such a file for one of an earlier
+/// boot, and so does not trust the incomplete files of the segments.
+const HOT_MAGIC: u64 = u64::from_le_bytes(*b"RLPOSIT2");
 const MAGIC_WORD: usize = 0;
 const BOOT_WORDS: [usize; 2] = [2, 3];
 // In separate cache lines, so that an append does not disturb processes that wait for a commit.
 pub(super) const APPEND_WORD: usize = 8;
 pub(super) const COMMIT_WORD: usize = 16;
+// Readers load these two with the commit position, and they rarely change.
+/// Rises whenever hot segments begin or end, which outdates the mappings of unfinished segments.
+const STARTS_WORD: usize = 17;
+const HOT_FIRST_WORD: usize = 18;
+const HOT_END_WORD: usize = 29;
+const HOT_TOKEN_WORD: usize = 4;
+/// The inode of the log's directory, which a copy of the log does not have.
+const HOT_INODE_WORD: usize = 5;
+/// The files of the segments are durable up to here.
+const DURABLE_WORD: usize = 30;
+/// No log has this many hot segments.
+const HOT_COUNT_LIMIT: u64 = 1 << 20;
 /// The start and the end of [`LogMemory::routine`](super::log_memory::LogMemory::routine).
 const ROUTINE_WORDS: [usize; 2] = [9, 10];
 const CLOSED_WORD: usize = 24;
@@ -76,6 +115,7 @@ const WORDS: usize = 512;
 impl Positions {
     /// Maps the file for reading. `None` if it does not exist, or if it was written before the
     /// machine's boot or before its file system was mounted.
+    /// Also `None` if the writer has died, and its hot segments are gone.
     pub(super) fn of_this_boot(directory: &Path) -> io::Result<Option<Self>> {
         let file = match File::open(directory.join(POSITIONS_FILE)) {
             Ok(file) => file,
@@ -92,7 +132,94 @@ impl Positions {
             Err(error) => return Err(error),
         };
         let positions = Self { words, file };
-        Ok(positions.is_of(file::boot_id()?).then_some(positions))
+        let is_valid = positions.is_of(file::boot_id()?) && positions.has_its_hot(directory)?;
+        Ok(is_valid.then_some(positions))
+    }
+
+    /// Whether the hot segments that the file names, if any, are this log's and still exist.
+    fn has_its_hot(&self, directory: &Path) -> io::Result<bool> {
+        let Some(hot) = self.hot() else { return Ok(true) };
+        let count = hot.numbers.end.checked_sub(hot.numbers.start);
+        let is_possible = count.is_some_and(|count| count < HOT_COUNT_LIMIT)
+            && hot.numbers.end < 1 << 30
+            && self.durable().is_none_or(Position::is_possible);
+        if !is_possible || directory.metadata()?.ino() != self.load(HOT_INODE_WORD) {
+            return Ok(false);
+        }
+        if self.writer()? == WriterState::Lives {
+            return Ok(true);
+        }
+        // Without the right to look, a reader later gets the error that names the remedy.
+        let exists = |path: &PathBuf| path.try_exists().unwrap_or(true);
+        let mut numbers = hot.numbers.clone();
+        let has_all = numbers.all(|number| hot.paths(directory, number).iter().any(exists));
+        // A start may have written them out in the meantime.
+        Ok(has_all || self.hot() != Some(hot))
+    }
+
+    /// Maps the file for writing, without becoming the log's writer.
+    pub(super) fn to_change(directory: &Path) -> io::Result<Self> {
+        let file = File::options().read(true).write(true).open(directory.join(POSITIONS_FILE))?;
+        Ok(Self { words: SharedWords::write(&file, WORDS)?, file })
+    }
+
+    /// The hot segments, if there are any.
+    #[inline]
+    pub(super) fn hot(&self) -> Option<HotRange> {
+        (self.load(MAGIC_WORD) == HOT_MAGIC).then(|| HotRange {
+            token: self.load(HOT_TOKEN_WORD),
+            numbers: self.hot_first()..self.load(HOT_END_WORD),
+        })
+    }
+
+    #[inline]
+    pub(super) fn hot_first(&self) -> u64 {
+        self.load(HOT_FIRST_WORD)
+    }
+
+    /// See [`STARTS_WORD`].
+    #[inline]
+    pub(super) fn starts(&self) -> u64 {
+        self.load(STARTS_WORD)
+    }
+
+    /// The durable position, while there are hot segments.
+    pub(super) fn durable(&self) -> Option<Position> {
+        (self.load(MAGIC_WORD) == HOT_MAGIC).then(|| Position(self.load(DURABLE_WORD)))
+    }
+
+    pub(super) fn set_durable(&self, position: Position) {
+        self.store(DURABLE_WORD, position.0);
+    }
+
+    /// Names hot segments whose files exist. The magic makes the other words count.
+    pub(super) fn begin_hot(&self, hot: &HotRange, inode: u64, durable: Position) {
+        self.store(HOT_TOKEN_WORD, hot.token);
+        self.store(HOT_INODE_WORD, inode);
+        self.store(HOT_FIRST_WORD, hot.numbers.start);
+        self.store(HOT_END_WORD, hot.numbers.end);
+        self.set_durable(durable);
+        self.switch_to(HOT_MAGIC);
+    }
+
+    pub(super) fn extend_hot(&self, end: u64) {
+        self.store(HOT_END_WORD, end);
+    }
+
+    /// Sends readers of the segments before `first` to the disk.
+    pub(super) fn give_up_hot(&self, first: u64) {
+        self.store(HOT_FIRST_WORD, first);
+    }
+
+    /// Says that the files of the segments have the whole log.
+    pub(super) fn end_hot(&self) {
+        self.switch_to(POSITIONS_MAGIC);
+    }
+
+    /// A reader loads the count first, so a mapping is never newer by its count than by its file.
+    fn switch_to(&self, magic: u64) {
+        self.store(MAGIC_WORD, magic);
+        self.store(STARTS_WORD, self.starts().wrapping_add(1));
     }
 
     /// Maps the file for writing, records the current boot in it, and sets the append position. The
@@ -105,6 +232,13 @@ impl Positions {
         // Readers of the log must not wait for the disk only to record their access.
         access_times::turn_off(directory);
         let path = directory.join(POSITIONS_FILE);
+        // Hot segments that were not written out are lost. The commit position then falls, so the
+        // readers that still map this file must not see the new one.
+        let mut magic = [0; 8];
+        let read = File::open(&path).and_then(|file| sectors::read_exact_at(&file, &mut magic, 0));
+        if read.is_ok() && u64::from_le_bytes(magic) == HOT_MAGIC {
+            fs::remove_file(&path)?;
+        }
         let file =
             File::options().read(true).write(true).create(true).truncate(false).open(&path)?;
         file::allocate(&file, POSITIONS_BYTES)?;
@@ -192,7 +326,7 @@ impl Positions {
 
     fn is_of(&self, boot: BootId) -> bool {
         BOOT_WORDS.map(|word| self.load(word)) == boot_words(boot)
-            && self.load(MAGIC_WORD) == POSITIONS_MAGIC
+            && [POSITIONS_MAGIC, HOT_MAGIC].contains(&self.load(MAGIC_WORD))
             && [APPEND_WORD, COMMIT_WORD]
                 .iter()
                 .all(|&word| Position(self.load(word)).is_possible())

@@ -1,7 +1,4 @@
-//! Makes files durable: ranges of a mapped file, and files for which a sync may have failed.
-//!
-//! The contents never change. Files are nevertheless opened for writing: `msync` of a mapping that
-//! was opened for reading succeeds and does nothing.
+//! Makes files durable for which a sync may have failed. Their contents never change.
 //!
 //! Linux reports a failed sync once. Then it treats the pages that the disk did not take as clean:
 //! they can be read while they stay in memory, and the next sync succeeds without writing them. So
@@ -14,41 +11,11 @@ use std::os::unix::fs::FileExt as _;
 use std::path::Path;
 use std::time::SystemTime;
 
-use memmap2::{MmapMut, MmapOptions, MmapRaw};
+use memmap2::MmapMut;
 
 use super::file;
 use super::sectors::{BLOCK_BYTES, is_unreadable};
 use super::uncached::open_direct;
-
-/// A mapped file whose ranges can be made durable.
-#[derive(Debug)]
-pub struct SyncMap {
-    map: MmapRaw,
-}
-
-impl SyncMap {
-    /// Maps the file at `path`.
-    ///
-    /// # Errors
-    /// The operating system's.
-    pub fn open(path: &Path) -> io::Result<Self> {
-        let file = File::options().read(true).write(true).open(path)?;
-        Ok(Self { map: MmapOptions::new().map_raw(&file)? })
-    }
-
-    /// Makes the pages durable that contain bytes of `range`. Ignores bytes after the end that the
-    /// file had when it was mapped.
-    ///
-    /// # Errors
-    /// The operating system's.
-    pub fn sync(&self, range: Range<usize>) -> io::Result<()> {
-        let end = range.end.min(self.map.len());
-        if range.start < end {
-            self.map.flush_range(range.start, end - range.start)?;
-        }
-        Ok(())
-    }
-}
 
 /// Bytes that are read and written at a time. A direct write makes the page cache drop each folio
 /// that it touches, with pages in it that the disk never got. A folio has at most 8 MiB and starts
@@ -64,24 +31,10 @@ pub fn write_rest_again(path: &Path, from: u64) -> io::Result<()> {
     let file = File::options().read(true).write(true).open(path)?;
     let length = file.metadata()?.len();
     let blank = data_end(&file, length)?.next_multiple_of(BLOCK_BYTES).min(length);
-    write_file_again(path, &file, from..blank, blank)?;
+    write_file_again(path, &file, from..blank)?;
     // This also drops the pages of the blank end, with their stale record of their place on the
     // disk.
     file::zero(&file, blank.max(from)..length)?;
-    write_metadata_again(&file)
-}
-
-/// Writes the bytes in `range` of the file at `path` to the disk again and makes the whole file
-/// durable. These bytes must not change meanwhile; bytes outside the range may.
-///
-/// # Errors
-/// Like [`write_rest_again`].
-pub fn write_again(path: &Path, range: Range<u64>) -> io::Result<()> {
-    let file = File::options().read(true).write(true).open(path)?;
-    let end = range.end.min(file.metadata()?.len());
-    // Another writer may be changing the rest of the last folio, which must stay in the cache.
-    let direct_end = end / PART_BYTES as u64 * PART_BYTES as u64;
-    write_file_again(path, &file, range.start..end, direct_end)?;
     write_metadata_again(&file)
 }
 
@@ -104,21 +57,15 @@ pub fn write_metadata_again(file: &File) -> io::Result<()> {
     file.sync_all()
 }
 
-/// Writes `range` again: directly to the disk below `direct_end`, and through the page cache above
-/// it.
+/// Writes `range` again: directly to the disk, but for an incomplete last block.
 ///
 /// Rewriting through the page cache is not enough after a failed write of the extents. ext4
 /// remembers with each cached page that its block on the disk counts as written, and does not
 /// record that again.
-fn write_file_again(
-    path: &Path,
-    file: &File,
-    range: Range<u64>,
-    direct_end: u64,
-) -> io::Result<()> {
+fn write_file_again(path: &Path, file: &File, range: Range<u64>) -> io::Result<()> {
     let mut bytes = MmapMut::map_anon(PART_BYTES)?;
     let direct = open_direct(File::options().write(true), 0, path)?;
-    let blocks_end = direct_end / BLOCK_BYTES * BLOCK_BYTES;
+    let blocks_end = range.end / BLOCK_BYTES * BLOCK_BYTES;
     let mut at = range.start / PART_BYTES as u64 * PART_BYTES as u64;
     while at < range.end {
         let is_direct = at < blocks_end;
@@ -178,6 +125,8 @@ fn data_end(file: &File, length: u64) -> io::Result<u64> {
 
 #[cfg(test)]
 mod tests {
+    use memmap2::MmapOptions;
+
     use super::*;
 
     /// KiB of the file that wait for the disk. The kernel counts them for pages that are mapped.
@@ -193,39 +142,17 @@ mod tests {
     }
 
     #[test]
-    fn a_sync_writes_the_pages_of_another_mapping() {
-        let file = tempfile::NamedTempFile::new_in("/var/tmp").unwrap();
-        let (file, path) = file.into_parts();
-        io::Write::write_all(&mut &file, &vec![7; 1 << 16]).unwrap();
-        assert_ne!(dirty_kib(&file), 0, "nothing waits, so nothing is shown");
-        SyncMap::open(&path).unwrap().sync(0..usize::MAX).unwrap();
-        assert_eq!(dirty_kib(&file), 0);
-    }
-
-    #[test]
     fn what_is_written_again_waits_for_the_disk_no_more_and_is_what_it_was() {
         let path = tempfile::NamedTempFile::new_in("/var/tmp").unwrap().into_temp_path();
         let mut bytes = vec![0; 2 * PART_BYTES + 100];
         bytes[PART_BYTES - 10..PART_BYTES + 10].fill(7);
         bytes[2 * PART_BYTES + 99] = 8;
         std::fs::write(&path, &bytes).unwrap();
-        for range in [0..u64::MAX, 5_000..PART_BYTES as u64 + 5, 4..4, 10..20] {
-            write_again(&path, range).unwrap();
-        }
         for from in [0, 5_000, PART_BYTES as u64 + 50, 2 * PART_BYTES as u64] {
             write_rest_again(&path, from).unwrap();
         }
         let (found, file) = (std::fs::read(&path).unwrap(), File::open(&path).unwrap());
         assert!(found == bytes);
         assert_eq!(dirty_kib(&file), 0);
-    }
-
-    #[test]
-    fn a_range_after_the_end_of_the_file_is_ignored() {
-        let path = tempfile::NamedTempFile::new().unwrap().into_temp_path();
-        std::fs::write(&path, [7; 100]).unwrap();
-        let map = SyncMap::open(&path).unwrap();
-        map.sync(4_096..8_192).unwrap();
-        map.sync(50..8_192).unwrap();
     }
 }

@@ -21,7 +21,6 @@ pub mod interface;
 pub mod listener;
 pub mod log_memory;
 pub mod log_positions;
-mod log_prefault;
 pub mod log_sync;
 pub mod memory;
 mod overlay;

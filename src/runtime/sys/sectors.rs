@@ -104,6 +104,14 @@ pub fn write_unreadable(file: &File, bytes: &[u8], offset: u64) -> io::Result<()
     Ok(())
 }
 
+/// Opens `file` again for writing, even if it was renamed or removed.
+///
+/// # Errors
+/// An error of the operating system.
+pub fn reopen_to_write(file: &File) -> io::Result<File> {
+    File::options().write(true).open(alias(file))
+}
+
 /// A path that opens `file` again, even if it was renamed or removed.
 fn alias(file: &File) -> PathBuf {
     format!("/proc/self/fd/{}", file.as_raw_fd()).into()

@@ -54,6 +54,15 @@ pub fn open_for_durable_writes(path: &Path) -> io::Result<File> {
     open_direct_if_possible(File::options().write(true), libc::O_DSYNC, path)
 }
 
+/// Opens a file for writes that bypass the page cache where they can, aligned as for
+/// [`open_for_durable_writes`]. They are durable only after a sync.
+///
+/// # Errors
+/// An error of the operating system.
+pub fn open_for_direct_writes(path: &Path) -> io::Result<File> {
+    open_direct_if_possible(File::options().write(true), 0, path)
+}
+
 /// A file that is read in order, with direct I/O if its file system has that.
 #[derive(Debug)]
 pub struct Uncached {

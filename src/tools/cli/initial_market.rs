@@ -20,7 +20,7 @@ use rialto_config::{Config, ConfigError};
 use rialto_control_plane::founding::FoundingFiles;
 use rialto_control_plane::registry::{Grant, Role};
 use rialto_engine::Engine;
-use rialto_event_store::is_blank_log;
+use rialto_event_store::{Durability, is_blank_log};
 use rialto_node::{MakeMarket, OnLoss, founds, has_begun, has_unfinished_market, recover_log};
 use rialto_protocol::types::Nanos;
 use rialto_runtime::agent::real_time;
@@ -260,8 +260,9 @@ impl<'a> InitialMarket<'a> {
     pub(super) fn hand_over(&self) -> Result<(), ConfigError> {
         let founding = FoundingFiles::of(self.config);
         let has_founded = self.config.venue().is_some() && founding.exist();
-        if has_founded || self.made.borrow().is_some() {
-            // After a power cut the log alone has the market and the ports.
+        // After a power cut the log alone has the market and the ports.
+        let is_durable = self.config.logs().durability == Durability::Disk;
+        if !is_durable && (has_founded || self.made.borrow().is_some()) {
             let path = self.config.logs().commands();
             rialto_event_store::sync_committed(&path)
                 .map_err(|why| ConfigError::Write { path, source: io::Error::other(why) })?;

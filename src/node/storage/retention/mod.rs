@@ -19,8 +19,8 @@ pub use reporter::reported;
 use rialto_config::venue::Program;
 use rialto_config::{Config, Kept};
 use rialto_event_store::{
-    ControlError, FailedSyncs, Reader, Retention as Newest, Retirement, SNAPSHOTS_KEPT,
-    SnapshotFileError, SnapshotMark, Snapshots, StoreError, Writer,
+    ControlError, Reader, Retention as Newest, Retirement, SNAPSHOTS_KEPT, SnapshotFileError,
+    SnapshotMark, Snapshots, StoreError, Writer,
 };
 use rialto_protocol::types::event::Event;
 use rialto_protocol::types::{LINE_BYTES, Position};
@@ -359,24 +359,13 @@ impl Keeper {
         used_percent(path).map_err(|source| ReleaseError::Disk { path: path.clone(), source })
     }
 
-    /// Makes the events durable up to the oldest snapshot, because they cannot be derived again
-    /// without the commands. The shadow engine has done so, unless a start has derived them anew.
+    /// Waits until the events are durable up to the oldest snapshot, because they cannot be derived
+    /// again without the commands. They are, unless a start has derived them anew.
     fn sync_events(&mut self) -> Result<(), ReleaseError> {
         let Some(oldest) = self.oldest_snapshot()? else { return Ok(()) };
         self.snapshots.sync_names()?;
-        let from = self.durable_events;
         let to = oldest.events.end;
-        // The kernel reports a failed sync only once. So after a failure, also in an earlier
-        // process, the segments are written again.
-        let synced = if self.control.failed_syncs().events {
-            self.events.write_segments_again(from, to)
-        } else {
-            self.events.sync_segments(from, to)
-        };
-        if synced.is_err() {
-            self.control.note_failed_syncs(|failed| FailedSyncs { events: true, ..failed })?;
-        }
-        synced?;
+        self.events.sync_between(self.durable_events, to)?;
         self.durable_events = to;
         Ok(())
     }

@@ -46,12 +46,22 @@ pub(crate) fn block_channel() -> (BlockClient, BlockRelay) {
 
 /// The committed bytes of a block of this host's `log`.
 pub(crate) fn read_block(log: &Reader, block: LogBlock) -> Option<Vec<u8>> {
-    read_stored_block(&log.directory(), log.segment_bytes(), log.committed(), block)
+    read_with(|number| log.open_segment_file(number), log.segment_bytes(), log.committed(), block)
 }
 
-/// The bytes before `end` of a block of the log in `directory`, whose segments have this `size`.
+/// The bytes before `end` of a block of the stopped log in `directory`, whose segments have this
+/// `size`.
 pub(super) fn read_stored_block(
     directory: &Path,
+    size: u64,
+    end: Position,
+    block: LogBlock,
+) -> Option<Vec<u8>> {
+    read_with(|number| File::open(segment_path(directory, number)), size, end, block)
+}
+
+fn read_with(
+    open_segment: impl FnOnce(u64) -> io::Result<File>,
     size: u64,
     end: Position,
     block: LogBlock,
@@ -59,7 +69,7 @@ pub(super) fn read_stored_block(
     let start = block.number.checked_mul(BLOCK_BYTES)?;
     let length = end.0.checked_sub(start)?.min(BLOCK_BYTES);
     let mut bytes = vec![0; usize::try_from(length).ok()?];
-    let file = File::open(segment_path(directory, start / size)).ok()?;
+    let file = open_segment(start / size).ok()?;
     sectors::read_exact_at(&file, &mut bytes, start % size).ok().map(|()| bytes)
 }
 

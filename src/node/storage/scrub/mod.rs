@@ -99,10 +99,6 @@ fn log_unrepaired(why: Unrepaired, error: &StoreError) {
     error!(%error, "a log is damaged, and {cause}: {remedy}");
 }
 
-fn segment_at(log: &Reader, position: Position) -> SegmentScrub {
-    SegmentScrub::new(&log.directory(), log.kind(), log.segment_bytes(), position)
-}
-
 impl Scrub {
     pub(crate) fn new(config: &Config, booted: &mut Booted) -> Self {
         let directory = &config.logs().directory;
@@ -169,7 +165,7 @@ impl Scrub {
         let first = self.suspects.iter_mut().min_by_key(|it| it.1.due);
         let Some((&key, suspect)) = first.filter(|it| it.1.due <= Instant::now()) else { return };
         let log = &self.logs[key.0];
-        let segment = segment_at(log, Position(key.1 * log.segment_bytes()));
+        let segment = SegmentScrub::of(log, Position(key.1 * log.segment_bytes()));
         let end = log.committed();
         let is_wanted = || segment.end() > log.beginning().end && !stop.is_set();
         self.repairer.hosts = other_hosts(&self.control.state());
@@ -192,7 +188,8 @@ impl Scrub {
 
     /// Reads the next bytes of the pass, and returns the time until the next step.
     fn step(&mut self, pace: ScrubPace) -> Duration {
-        let begin = |at, log: &Reader| (at, segment_at(log, log.beginning().end), log.committed());
+        let begin =
+            |at, log: &Reader| (at, SegmentScrub::of(log, log.beginning().end), log.in_files());
         let (at, mut segment, end) = self.pass.take().unwrap_or_else(|| {
             self.repairer.record.store();
             begin(0, &self.logs[0])
@@ -207,7 +204,7 @@ impl Scrub {
         self.pass = if is_sound && !segment.has_reached(end) {
             Some((at, segment, end))
         } else if next < end {
-            Some((at, segment_at(&self.logs[at], next), end))
+            Some((at, SegmentScrub::of(&self.logs[at], next), end))
         } else {
             self.logs.get(at + 1).map(|log| begin(at + 1, log))
         };

@@ -24,6 +24,7 @@ use super::{BlockRelay, RECORD, block_channel, log_unrepaired};
 use crate::cluster::{LogEnd, before_repair, open_transport};
 use crate::startup::locks::open_control;
 use crate::startup::logs::landmarks;
+use crate::startup::unsynced::write_hot_segments_out;
 use crate::storage::durable::SharedControl;
 use crate::{NodeError, PeerTransport};
 
@@ -49,6 +50,7 @@ fn repair(
     let file = open_control(config)?;
     let logs = config.logs();
     let Some(&control) = file.state() else { return Ok(false) };
+    write_hot_segments_out(config, &file)?;
     let snapshot = landmarks(config)?;
     let codec = Codec::new(cluster.number, &load_cluster_key(&config.control().cluster_key_file)?);
     let (mut transport, (client, relay)) = (open_transport(config, cluster)?, block_channel());

@@ -52,7 +52,7 @@ impl Host {
         let hosts = (0..).take(others.len()).collect();
         let mut repairer = Repairer { record, peers: Some(client), hosts, stopped: None };
         let (segment, end) =
-            (segment_at(&self.log.reader(), Position::FIRST), self.log.committed());
+            (SegmentScrub::of(&self.log.reader(), Position::FIRST), self.log.committed());
         let work = std::thread::spawn(move || {
             repairer.examine((LogKind::Commands, &segment), (end, end), || true)
         });

@@ -5,21 +5,19 @@ use std::sync::{Arc, PoisonError};
 
 use rialto_protocol::types::{LINE_BYTES, Line, Position};
 
-use super::{LogMemory, LogWriter, Segment, to_usize};
+use super::{LogMemory, LogWriter, to_usize};
 
 /// Copies the lines before the append position of a log.
 #[derive(Debug)]
 pub struct AppendedLines {
     log: Arc<LogMemory>,
-    /// The segment that was read last.
-    segment: Option<Arc<Segment>>,
 }
 
 impl LogWriter {
     /// A handle with which another thread copies what this writer appends.
     #[must_use]
     pub fn appended_lines(&self) -> AppendedLines {
-        AppendedLines { log: Arc::clone(&self.log), segment: None }
+        AppendedLines { log: Arc::clone(&self.log) }
     }
 }
 
@@ -38,9 +36,9 @@ impl AppendedLines {
     ///
     /// # Panics
     /// If the writer is gone, or the lines extend beyond the append position.
-    pub fn copy(&mut self, mut at: Position, lines: &mut [Line]) -> io::Result<()> {
-        let Self { log, segment } = self;
-        let is_writer_gone = log.retraction.lock().unwrap_or_else(PoisonError::into_inner);
+    pub fn copy(&self, mut at: Position, lines: &mut [Line]) -> io::Result<()> {
+        let log = &self.log;
+        let is_writer_gone = log.retraction.read().unwrap_or_else(PoisonError::into_inner);
         assert!(!*is_writer_gone, "another writer may have the log now");
         let mut rest = Line::bytes_mut(lines);
         let end = at.plus(rest.len() as u64);
@@ -48,11 +46,8 @@ impl AppendedLines {
 
         while !rest.is_empty() {
             let number = at.0 / log.segment_bytes;
-            let source = match segment.take() {
-                Some(held) if held.number == number => held,
-                _ => log.segment(number)?,
-            };
-            let source = segment.insert(source);
+            // Not kept for the next call, because an idle caller would keep it from being reused.
+            let source = log.segment(number)?;
             let left_in_segment = to_usize((number + 1) * log.segment_bytes - at.0);
             let (target, after) = rest.split_at_mut(rest.len().min(left_in_segment));
             debug_assert!(target.len().is_multiple_of(LINE_BYTES));
@@ -60,7 +55,7 @@ impl AppendedLines {
             let first = source.map.as_ptr().wrapping_add(offset);
             // The bytes lie before the append position, whose Acquire load follows their writes.
             // They do not change during the copy, because it holds the lock of rule 6.
-            // SAFETY: `offset` is `Some`, so they are in the mapping, which `segment` keeps. The
+            // SAFETY: `offset` is `Some`, so they are in the mapping, which `source` keeps. The
             // target is a slice of the caller, and so does not overlap them.
             unsafe { std::ptr::copy_nonoverlapping(first, target.as_mut_ptr(), target.len()) };
             at = at.plus(target.len() as u64);

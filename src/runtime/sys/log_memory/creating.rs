@@ -6,13 +6,13 @@ use std::ops::Range;
 use std::os::unix::fs::FileExt as _;
 use std::path::Path;
 use std::sync::Arc;
-use std::sync::atomic::Ordering;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
-use memmap2::{Advice, MmapOptions};
+use memmap2::{Advice, MmapOptions, UncheckedAdvice};
 use rialto_protocol::types::Line;
 
-use super::{LogMemory, SPARE_FILE, Segment, file, segment_path, to_usize};
+use super::{LogMemory, SPARE_FILE, Segment, SegmentFile, file, segment_path, to_usize};
+use crate::sys::memory::is_sparing;
 
 /// A step takes some 100 us.
 const STEP_BYTES: usize = 64 << 10;
@@ -29,28 +29,30 @@ pub enum Pace {
 }
 
 impl LogMemory {
-    /// Creates segment `number` with `header`: its storage is allocated, and its file is durable.
-    /// Reuses the spare file if no process maps it. Called by the thread that prepares segments.
-    /// After an error, no file remains.
-    ///
-    /// # Errors
-    /// An error of the operating system: [`io::ErrorKind::StorageFull`] if there is not enough
-    /// space, [`io::ErrorKind::AlreadyExists`] if the file exists.
-    pub fn create_segment(self: &Arc<Self>, number: u64, header: Line) -> io::Result<Arc<Segment>> {
-        self.create_segment_at(number, header, Pace::AtOnce)
-    }
-
-    /// As [`LogMemory::create_segment`], at a pace.
+    /// Creates segment `number` as [`LogMemory::create_file`] does, and maps it for the writer.
     ///
     /// # Errors
     /// As there.
-    pub fn create_segment_at(
+    pub fn create_segment(
         self: &Arc<Self>,
         number: u64,
         header: Line,
         pace: Pace,
     ) -> io::Result<Arc<Segment>> {
-        // On a disk the pages are made by the prefaulter, just ahead of the writer.
+        let file = self.create_file(number, header, pace)?;
+        let opened = SegmentFile { file, is_hot: false, starts: self.live_positions().starts() };
+        let mapped = self.map_to_write(number, opened, pace);
+        mapped.inspect_err(|_| drop(fs::remove_file(segment_path(&self.directory, number))))
+    }
+
+    /// Creates the file of segment `number` with `header`: its storage is allocated, and it is
+    /// durable. Reuses the spare file if no process maps it. After an error, no file remains.
+    ///
+    /// # Errors
+    /// An error of the operating system: [`io::ErrorKind::StorageFull`] if there is not enough
+    /// space, [`io::ErrorKind::AlreadyExists`] if the file exists.
+    pub fn create_file(&self, number: u64, header: Line, pace: Pace) -> io::Result<File> {
+        // A file on a disk gets no pages.
         let pace = if self.is_volatile { pace } else { Pace::AtOnce };
         let path = segment_path(&self.directory, number);
         let spare = self.directory.join(SPARE_FILE);
@@ -70,26 +72,32 @@ impl LogMemory {
             .and_then(|()| file.sync_all())
             .and_then(|()| if made == &spare { fs::rename(&spare, &path) } else { Ok(()) })
             .and_then(|()| file::sync_directory(&self.directory))
-            .and_then(|()| file.lock_shared())
-            .and_then(|()| self.map_to_write(number, file, pace));
+            .and_then(|()| file.lock_shared());
         if filled.is_err() {
             // If this fails, an empty segment remains, which the next start removes.
             let _ = fs::remove_file(made);
             let _ = fs::remove_file(&path);
         }
-        filled
+        filled.map(|()| file)
+    }
+
+    /// Whether the writer is in the first half of the segment before `number`, or earlier.
+    pub(super) fn is_far_ahead(&self, number: u64) -> bool {
+        let size = self.segment_bytes;
+        self.appended().is_some_and(|appended| appended.0 + size / 2 < number * size)
     }
 
     /// The offsets of the steps in which segment `number` is prepared. In steps it pauses before
     /// each, unless the writer is too close: all passes must end within half of its segment.
-    fn steps(&self, number: u64, pace: Pace) -> impl Iterator<Item = Range<u64>> {
+    pub(super) fn steps(&self, number: u64, pace: Pace) -> impl Iterator<Item = Range<u64>> {
         let appended = || self.appended().map_or(u64::MAX, |position| position.0);
         let size = self.segment_bytes;
         let begun = appended();
-        let passes = 1 + u64::from(self.is_prefaulted_whole());
+        // A log in memory wipes a file, and then maps its pages.
+        let passes = 1 + u64::from(self.is_volatile);
         (0..size).step_by(STEP_BYTES).map(move |at| {
             let is_ahead = appended().saturating_sub(begun) < at / (2 * passes);
-            if pace == Pace::InSteps && is_ahead && appended() + size / 2 < number * size {
+            if pace == Pace::InSteps && is_ahead && self.is_far_ahead(number) {
                 std::thread::sleep(STEP_PAUSE);
             }
             at..size.min(at + STEP_BYTES as u64)
@@ -112,28 +120,30 @@ impl LogMemory {
     pub(super) fn map_to_write(
         self: &Arc<Self>,
         number: u64,
-        file: File,
+        opened: SegmentFile,
         pace: Pace,
     ) -> io::Result<Arc<Segment>> {
-        let map = MmapOptions::new().len(to_usize(self.segment_bytes)).map_raw(&file)?;
-        let populated = if self.is_prefaulted_whole() {
-            let _only_for_speed = map.advise(Advice::HugePage);
-            self.steps(number, pace).try_for_each(|Range { start, end }| {
-                map.advise_range(self.populate(), to_usize(start), to_usize(end - start))
-            })
-        } else if self.has_large_folios.load(Ordering::Relaxed) {
-            Ok(())
+        let map = MmapOptions::new().len(to_usize(self.segment_bytes)).map_raw(&opened.file)?;
+        // A process that spares memory does not wait for pages that it may never use.
+        let is_prefaulted = if is_sparing() {
+            opened.is_hot && pace == Pace::InSteps
         } else {
-            // Readahead makes large folios, and a sync writes whole folios.
-            map.advise(Advice::Random)
+            opened.is_hot || self.is_volatile
         };
-        match populated {
-            // Linux before 5.14 does not support this. Then pages are mapped when they are first
-            // written.
-            Err(error) if error.raw_os_error() == Some(libc::EINVAL) => {}
-            populated => populated?,
+        if is_prefaulted {
+            let _only_for_speed = map.advise(Advice::HugePage);
+            // A file in memory has no writeback, so a read fault makes 16 pages writable at once.
+            let populated = self.steps(number, pace).try_for_each(|Range { start, end }| {
+                map.advise_range(Advice::PopulateRead, to_usize(start), to_usize(end - start))
+            });
+            match populated {
+                // Linux before 5.14 does not support this. Then pages are mapped when they are
+                // first written.
+                Err(error) if error.raw_os_error() == Some(libc::EINVAL) => {}
+                populated => populated?,
+            }
         }
-        Ok(self.register(Segment::new(self, number, file, map, true)))
+        Ok(self.register(Segment::new(self, number, opened, map, true)))
     }
 }
 
@@ -141,14 +151,13 @@ impl Segment {
     /// Unmaps a segment that is no longer used, with pauses: at once it takes milliseconds.
     pub fn unmap_in_steps(self: Arc<Self>) {
         const BYTES: usize = 16 * STEP_BYTES;
-        let end = self.start + self.log.segment_bytes;
-        for at in (self.start..end).step_by(BYTES) {
-            let start = Instant::now();
-            self.log.unmap_pages(at..end.min(at + BYTES as u64));
-            // On a disk most pages are released already, and waking up would cost more than a step.
-            if start.elapsed() >= STEP_PAUSE / 10 {
-                std::thread::sleep(STEP_PAUSE);
-            }
+        for at in (0..self.map.len()).step_by(BYTES) {
+            let bytes = BYTES.min(self.map.len() - at);
+            // SAFETY: the mapping is shared, so the pages stay in the file's cache with their
+            // bytes, and the next access maps them again.
+            let _only_for_speed =
+                unsafe { self.map.unchecked_advise_range(UncheckedAdvice::DontNeed, at, bytes) };
+            std::thread::sleep(STEP_PAUSE);
         }
     }
 }

@@ -25,7 +25,7 @@ impl Scratch {
 fn readers_get_only_committed_lines() {
     let scratch = Scratch::new();
     let mut writer = scratch.writer();
-    let segment = writer.log().create_segment(0, Line::ZERO).unwrap();
+    let segment = writer.log().create_segment(0, Line::ZERO, Pace::AtOnce).unwrap();
     let other = LogMemory::live(scratch.0.path(), SEGMENT).unwrap().unwrap();
     let theirs = other.segment(0).unwrap();
     writer.write(&segment, Position(64), &[Line([7; 64]); 2]);
@@ -46,7 +46,7 @@ fn readers_get_only_committed_lines() {
 fn a_write_before_the_append_position_panics() {
     let scratch = Scratch::new();
     let mut writer = scratch.writer();
-    let segment = writer.log().create_segment(0, Line::ZERO).unwrap();
+    let segment = writer.log().create_segment(0, Line::ZERO, Pace::AtOnce).unwrap();
     writer.append(Position(192));
     writer.write(&segment, Position(128), &[Line::ZERO]);
 }
@@ -56,7 +56,7 @@ fn a_write_before_the_append_position_panics() {
 fn a_write_outside_its_segment_panics() {
     let scratch = Scratch::new();
     let mut writer = scratch.writer();
-    let segment = writer.log().create_segment(0, Line::ZERO).unwrap();
+    let segment = writer.log().create_segment(0, Line::ZERO, Pace::AtOnce).unwrap();
     writer.write(&segment, Position(SEGMENT - 64), &[Line::ZERO; 2]);
 }
 
@@ -140,37 +140,14 @@ fn an_incomplete_last_line_is_filled_with_zeroes() {
     assert!(log.into_lock().is_some());
 }
 
-/// A write marks its whole folio for the disk, and the kernel counts that for the thread.
-#[test]
-fn a_small_write_after_a_sync_costs_the_disk_one_page() {
-    const BYTES: u64 = 16 << 20;
-    let folder = tempfile::tempdir_in("/var/tmp").unwrap();
-    let lock = DirectoryLock::exclusive(folder.path()).unwrap().unwrap();
-    let mut writer = LogWriter::start(lock, BYTES, Position::FIRST, Position::FIRST).unwrap();
-    let segment = writer.log().create_segment(0, Line::ZERO).unwrap();
-    let written = || {
-        let io = fs::read_to_string("/proc/thread-self/io").unwrap();
-        io.lines().find_map(|line| line.strip_prefix("write_bytes: ")?.parse::<u64>().ok()).unwrap()
-    };
-    let end = BYTES * 3 / 4;
-    for at in (64..=end + 64).step_by(4096) {
-        writer.write(&segment, Position(at), &[Line([7; 64])]);
-    }
-    segment.sync().unwrap();
-    let before = written();
-    writer.write(&segment, Position(end + 128), &[Line([7; 64])]);
-    let bytes = written() - before;
-    assert!((4096..=64 << 10).contains(&bytes), "{bytes}");
-}
-
 #[test]
 fn appended_lines_are_copied_across_segments_before_their_commit() {
     let scratch = Scratch::new();
     let mut writer = scratch.writer();
     let boundary = Position(writer.log().segment_bytes());
     let last_line = Position(boundary.0 - 64);
-    let first = writer.log().create_segment(0, Line::ZERO).unwrap();
-    let second = writer.log().create_segment(1, Line([2; 64])).unwrap();
+    let first = writer.log().create_segment(0, Line::ZERO, Pace::AtOnce).unwrap();
+    let second = writer.log().create_segment(1, Line([2; 64]), Pace::AtOnce).unwrap();
     writer.write(&first, last_line, &[Line([1; 64])]);
     writer.write(&second, boundary.plus(64), &[Line([3; 64])]);
     writer.append(boundary.plus(128));
@@ -184,7 +161,7 @@ fn appended_lines_are_copied_across_segments_before_their_commit() {
 fn a_copy_of_retracted_lines_panics() {
     let scratch = Scratch::new();
     let mut writer = scratch.writer();
-    let _segment = writer.log().create_segment(0, Line::ZERO).unwrap();
+    let _segment = writer.log().create_segment(0, Line::ZERO, Pace::AtOnce).unwrap();
     writer.append(Position(256));
     writer.retract(Position(128));
     let _ = writer.appended_lines().copy(Position(128), &mut [Line::ZERO]);

@@ -33,6 +33,7 @@ fn frames(log: &Path) -> Vec<(FrameHeader, Vec<Line>)> {
 
 /// Blanks a log from `at` on, and forgets how far it was committed, as a power cut does.
 fn lose_from(at: Position, log: &Path) {
+    rialto_event_store::write_out(log, 0).unwrap();
     fs::remove_file(log.join("positions")).unwrap();
     let file = fs::File::options().write(true).open(segment_path(log, at.0 / SEGMENT)).unwrap();
     let blank = vec![0; usize::try_from(SEGMENT - at.0 % SEGMENT).unwrap()];

@@ -1,17 +1,14 @@
-//! Makes both logs durable up to a snapshot before it is stored. A snapshot that a power cut leaves
+//! Waits until both logs are durable up to a snapshot before it is stored. A snapshot that a power cut leaves
 //! ahead of either log is useless, and the older one that it has replaced is gone by then.
 
 use std::path::{Path, PathBuf};
-use std::{fs, thread};
+use std::thread;
 
 use rialto_event_store::{Reader, SnapshotFileError, SnapshotMark, Snapshots, WriterState};
 use rialto_protocol::types::Position;
 
 use super::POLL_INTERVAL;
 
-/// Marks a failed sync for the next process, in the directory of the snapshots. Linux reports the
-/// failure only once.
-const FAILED_FILE: &str = "sync-failed";
 /// How often a shadow engine that is ahead of the trading engine polls for its events.
 const POLLS_MAX: u32 = 100;
 
@@ -19,13 +16,11 @@ pub(super) struct DurableSnapshots {
     snapshots: Snapshots,
     /// The command log and the event log are durable up to these positions.
     synced: [Position; 2],
-    has_failed: bool,
 }
 
 impl DurableSnapshots {
     pub(super) fn new(snapshots: Snapshots) -> Self {
-        let has_failed = snapshots.directory().join(FAILED_FILE).exists();
-        Self { snapshots, synced: [Position::FIRST; 2], has_failed }
+        Self { snapshots, synced: [Position::FIRST; 2] }
     }
 
     /// Stores a snapshot of `commands`. The older ones stay if the event log beside it falls short.
@@ -41,25 +36,11 @@ impl DurableSnapshots {
             let Some(events) = reaching(&directory, mark.events.end) else {
                 return self.snapshots.add(mark, content);
             };
-            self.sync([commands, &events], [mark.commands.end, mark.events.end])?;
+            commands.sync_between(self.synced[0], mark.commands.end)?;
+            events.sync_between(self.synced[1], mark.events.end)?;
+            self.synced = [mark.commands.end, mark.events.end];
         }
         self.snapshots.store(mark, content)
-    }
-
-    fn sync(&mut self, logs: [&Reader; 2], ends: [Position; 2]) -> Result<(), SnapshotFileError> {
-        let sync =
-            if self.has_failed { Reader::write_segments_again } else { Reader::sync_between };
-        let synced = (0..2).try_for_each(|at| sync(logs[at], self.synced[at], ends[at]));
-        let marker = self.snapshots.directory().join(FAILED_FILE);
-        self.has_failed = synced.is_err();
-        if self.has_failed {
-            let made = fs::create_dir_all(self.snapshots.directory());
-            let _the_disk_may_refuse = made.and_then(|()| fs::write(marker, ""));
-        } else {
-            let _usually_absent = fs::remove_file(marker);
-            self.synced = ends;
-        }
-        Ok(synced?)
     }
 }
 
