@@ -40,6 +40,7 @@ const CHECKS: &[(&str, Question, Check)] = &[
     ("interface", Question::Host, network::interface),
     ("cables", Question::Host, network::cables),
     ("disk", Question::Host, disk),
+    ("hot", Question::Host, hot),
     ("scrub", Question::Host, scrub::scrub),
     ("session", Question::Host, members::session),
     ("rejects", Question::Host, members::rejects),
@@ -409,6 +410,17 @@ fn clock(facts: &Facts) -> Option<Outcome> {
     } else {
         ok(text)
     })
+}
+
+/// It says nothing while all hot segments are in memory.
+fn hot(facts: &Facts) -> Option<Outcome> {
+    let on_disk = facts.find("hot.on_disk").filter(|count| *count > 0)?;
+    Some(warning(
+        format!(
+            "hot segments beside the logs: {on_disk}; memory has no room, so orders are slower"
+        ),
+        "give logs.hot_directory room for logs.hot_limit_mib and 256 MiB more, and restart the node",
+    ))
 }
 
 fn disk(facts: &Facts) -> Option<Outcome> {

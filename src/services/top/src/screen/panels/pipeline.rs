@@ -234,12 +234,11 @@ pub(in crate::screen) fn readers(model: &Model) -> Table {
 
 /// The bytes of the logs that wait for the engine, the disk and the reporter.
 fn backlogs(now: &Reading) -> impl Iterator<Item = (&'static str, u64)> {
-    let on_disk = now.get("durable.position");
-    let unsynced = now.get("sequencer.commit_position").max(on_disk) - on_disk;
+    let unsynced = now.get("hot.commands_behind_bytes") + now.get("hot.events_behind_bytes");
     let behind = |name| now.has(name).then(|| now.get(name));
     let backlogs = [
         ("engine", behind("engine.behind_bytes")),
-        ("disk", (on_disk > 0).then_some(unsynced)),
+        ("disk", (now.get("hot.bytes") > 0).then_some(unsynced)),
         ("reporter", behind("reporter.behind_bytes")),
     ];
     backlogs.into_iter().filter_map(|(name, waiting)| Some((name, waiting?)))
