@@ -88,7 +88,7 @@ impl Run {
     /// A segment of a log, and its bytes that are a second old: newer ones come from no disk.
     fn old_frames(&mut self, host: u32, log: &str) -> Result<(PathBuf, Range<u64>), Failure> {
         let mut log = Reader::open(&self.shared.site.logs(host).join(log))?;
-        let (size, end) = (log.segment_bytes(), log.committed().0);
+        let (size, end) = (log.segment_bytes(), log.in_files().0);
         self.venue.pass(1_000)?;
         let numbers: Vec<_> = (log.beginning().end.0 / size..end.div_ceil(size)).collect();
         let (number, mut used) = (self.random.pick(&numbers), 1);

@@ -4,6 +4,8 @@ use std::process::Command;
 use std::time::{Duration, Instant};
 use std::{fs, thread};
 
+use rialto_event_store::write_out;
+
 use crate::hosts::{HOSTS, SPARES, output};
 use crate::run::Run;
 use crate::{Durability, Failure};
@@ -27,13 +29,19 @@ impl Run {
         HOSTS.into_iter().try_for_each(|host| self.venue.hosts.stop(host, "KILL"))
     }
 
-    /// The logs stay whole, but with a new boot id no node can know that.
+    /// With a new boot id the hot segments are lost. With "memory" the disks get them first, so
+    /// that the survivors are known, but no node can know that.
     pub(super) fn cut_power(&mut self) -> Result<(), Failure> {
         let site = self.shared.site.clone();
         self.kill_all()?;
         // Clients read what they were sent.
         self.venue.pass(4_000)?;
         let kept = self.venue.witness.log().end;
+        if self.venue.hosts.durability == Durability::Memory {
+            for host in HOSTS {
+                write_out(&site.logs(host).join("commands"), 0)?;
+            }
+        }
         // In the checker's own mount namespace, because readers of the logs compare it too.
         let boot = site.directory.join(format!("boot{kept}"));
         fs::write(&boot, fs::read("/proc/sys/kernel/random/uuid")?)?;
