@@ -23,6 +23,7 @@ mod sustained;
 
 use std::path::{Path, PathBuf};
 
+use rialto::sys::log_memory::remove_with_hot_segments;
 use rialto::types::{Line, Nanos};
 use rialto_lab::network::{self, Lab};
 use serde_json::json;
@@ -143,7 +144,7 @@ fn with_logs<R>(
     work: impl FnOnce() -> Result<R, BenchError>,
 ) -> Result<R, BenchError> {
     let result = work();
-    match std::fs::remove_dir_all(directory) {
+    match remove_with_hot_segments(directory) {
         Err(error) if result.is_ok() => Err(BenchError::file(directory)(error)),
         _ => result,
     }

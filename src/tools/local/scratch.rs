@@ -14,6 +14,7 @@ use std::{env, fs, io};
 
 use rialto_runtime::agent::real_time;
 use rialto_runtime::sys::file::is_in_memory;
+use rialto_runtime::sys::log_memory::remove_with_hot_segments;
 use signal_hook::consts::{SIGHUP, SIGINT, SIGTERM};
 use signal_hook::flag;
 
@@ -86,7 +87,7 @@ impl Scratch {
 impl Drop for Scratch {
     fn drop(&mut self) {
         made().retain(|path| *path != self.path);
-        if let Err(error) = fs::remove_dir_all(&self.path) {
+        if let Err(error) = remove_with_hot_segments(&self.path) {
             eprintln!("rialto: cannot remove {}: {error}", self.path.display());
         }
     }
@@ -119,7 +120,7 @@ pub fn remove_abandoned(parent: &Path) {
             && own.uid() == fs::metadata("/proc/self")?.uid()
             && fs::read(&lock)? == name.as_bytes()
             && File::open(&lock)?.try_lock_shared().is_ok();
-        if is_abandoned { fs::remove_dir_all(entry.path()) } else { Ok(()) }
+        if is_abandoned { remove_with_hot_segments(&entry.path()) } else { Ok(()) }
     };
     for entry in fs::read_dir(parent).into_iter().flatten().flatten() {
         let _stays = remove(entry);
@@ -143,7 +144,7 @@ pub fn remove_on_signal() {
         }
         for path in made().iter() {
             for _ in 0..ATTEMPTS {
-                if fs::remove_dir_all(path).is_ok() || !path.exists() {
+                if remove_with_hot_segments(path).is_ok() || !path.exists() {
                     break;
                 }
                 thread::sleep(POLL_INTERVAL);

@@ -18,6 +18,7 @@ use std::{fs, io};
 
 use clap::ValueEnum as _;
 use rialto_local::scratch::Scratch;
+use rialto_runtime::sys::log_memory::remove_with_hot_segments;
 
 use self::election::Election;
 use self::fault::Fault;
@@ -151,5 +152,5 @@ pub(super) fn run_in_lab(
     if !network::run_program(Lab::Nodes(inside::NODES), program, words, output)?.success() {
         return Err(LabError::Drill { dir: dir.to_owned() });
     }
-    Ok(fs::remove_dir_all(&absolute)?)
+    Ok(remove_with_hot_segments(&absolute)?)
 }

@@ -12,6 +12,7 @@ use std::process::{Child, Command, Stdio};
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use rialto_runtime::counters::CounterReader;
+use rialto_runtime::sys::log_memory::remove_with_hot_segments;
 
 use crate::disks::FileSystem;
 use crate::faults::Fault;
@@ -268,7 +269,7 @@ impl Hosts {
         if self.storage == Storage::Tmpfs {
             tool("umount --lazy", &[&self.site.logs(host)])?;
         }
-        fs::remove_dir_all(self.site.root(host))?;
+        remove_with_hot_segments(&self.site.root(host))?;
         self.give_disk(host)
     }
 

@@ -4,6 +4,7 @@ use std::ops::Deref;
 use std::path::{Path, PathBuf};
 use std::{env, fs, io};
 
+use rialto_runtime::sys::log_memory::remove_hot_segments;
 use tempfile::TempDir;
 
 /// A new directory, which is removed with its contents when this is dropped.
@@ -41,6 +42,12 @@ impl Scratch {
     /// The path of a file in the directory, as a command's argument.
     pub fn file(&self, name: &str) -> String {
         self.join(name).display().to_string()
+    }
+}
+
+impl Drop for Scratch {
+    fn drop(&mut self) {
+        remove_hot_segments(self);
     }
 }
 

@@ -19,6 +19,7 @@ use rialto_protocol::types::event::Event;
 use rialto_protocol::types::{Date, Nanos, OwnPort, SessionId};
 use rialto_runtime::agent::real_time;
 use rialto_runtime::counters::CounterReader;
+use rialto_runtime::sys::log_memory::remove_with_hot_segments;
 use zerocopy::{FromZeros as _, IntoBytes as _};
 
 use crate::http::printed_key;
@@ -308,7 +309,7 @@ impl Venue {
         if self.nodes.contains_key(&host) {
             self.kill(host);
         }
-        fs::remove_dir_all(self.directory(host)).unwrap();
+        remove_with_hot_segments(&self.directory(host)).unwrap();
     }
 
     /// Sets a host up with `rialto join` and a new token of a running host. Does not start it.
