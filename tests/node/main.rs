@@ -53,6 +53,7 @@ mod full_disk;
 mod group;
 mod health;
 mod host;
+mod hot_segments;
 mod identity;
 mod images;
 mod incarnation;

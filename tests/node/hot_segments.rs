@@ -1,0 +1,161 @@
+//! The newest segments of both logs are in memory, and the disk has them a little later.
+
+use std::path::PathBuf;
+use std::{fs, thread};
+
+use rialto::sys::log_memory::remove_hot_segments;
+use rialto_site::{Broker, Logs, Node, Setup, Site, eventually, must_say, run};
+
+use crate::failed_sync::give_bad_disk_for;
+use crate::health::doctor_command;
+use crate::recovery::control_of;
+use crate::replay::Replay;
+use crate::retention::Flood;
+use crate::snapshots::snapshots_of;
+
+const MIB: u64 = 1 << 20;
+const FIRST_BID: [&str; 2] = ["system S", "accepted #1 B 100 ACME 24.00"];
+
+fn site(logs: Logs) -> Site {
+    Site::new(&Setup { logs, segment_mib: 1, ..Setup::default() })
+}
+
+/// A node that has confirmed the order of [`FIRST_BID`].
+fn with_a_bid(site: Site) -> Node {
+    let node = Node::start_at(site);
+    Broker::greeted(&node, "ALFA01").bids(100, "ACME", "24.00");
+    node
+}
+
+fn hot_directories(site: &Site) -> [PathBuf; 2] {
+    [site.commands(), site.events()].map(|log| log.join("hot").read_link().unwrap())
+}
+
+#[test]
+fn hot_segments_outlive_a_kill_and_leave_with_an_orderly_stop() {
+    for logs in [Logs::BehindOnDisk, Logs::OnDisk] {
+        let mut node = with_a_bid(site(logs));
+        let directories = hot_directories(&node.site);
+        node.kill9();
+        let session = control_of(&node).session;
+        assert!(directories.iter().all(|it| it.starts_with("/dev/shm") && it.exists()));
+
+        node.start_again();
+        Broker::login(&node, "ALFA01").must_hear(&FIRST_BID);
+        node.stop_in_order();
+        assert_eq!(control_of(&node).session, session);
+        assert!(directories.iter().all(|directory| !directory.exists()));
+        Replay::equal_to_event_log(&node.site);
+    }
+}
+
+#[test]
+fn losing_the_hot_segments_of_a_killed_node_counts_as_a_power_cut() {
+    for logs in [Logs::BehindOnDisk, Logs::OnDisk] {
+        let mut node = with_a_bid(site(logs));
+        eventually("the market is durable", || node.stat("durable.position") > 64);
+        node.kill9();
+        let session = control_of(&node).session;
+        remove_hot_segments(&node.site.disk);
+
+        node.start_again();
+        if logs == Logs::OnDisk {
+            Broker::login(&node, "ALFA01").must_hear(&FIRST_BID);
+        }
+        node.stop_in_order();
+        assert_eq!(control_of(&node).session == session, logs == Logs::OnDisk);
+        Replay::equal_to_event_log(&node.site);
+    }
+}
+
+#[test]
+fn a_node_whose_hot_segments_are_removed_stops_in_order_and_loses_nothing() {
+    let mut node = with_a_bid(site(Logs::BehindOnDisk));
+    remove_hot_segments(&node.site.disk);
+    node.must_fail();
+    must_say(&node.site.log_text(), &["were removed while the node ran", "RemoveIPC"]);
+    assert!(control_of(&node).clean);
+    node.start_again();
+    Broker::login(&node, "ALFA01").must_hear(&FIRST_BID);
+}
+
+#[test]
+fn without_room_in_memory_the_node_trades_and_the_doctor_warns() {
+    let site = site(Logs::OnDisk);
+    site.configure(&format!("logs.hot_directory = '{}'", site.disk.join("missing").display()));
+    let mut node = with_a_bid(site);
+    eventually("the doctor warns", || {
+        run(&mut doctor_command(&node)).1.contains("hot segments beside the logs: 4")
+    });
+    node.crash_and_restart();
+    Broker::login(&node, "ALFA01").must_hear(&FIRST_BID);
+}
+
+#[test]
+fn while_the_disk_stands_orders_wait_at_the_limit_and_then_all_are_answered() {
+    for log in ["commands", "events"] {
+        let mut site = site(Logs::BehindOnDisk);
+        site.configure("logs.hot_limit_mib = 8");
+        let [_, stalls] = give_bad_disk_for(&mut site, log);
+        let mut node = Node::start_at(site);
+        let mut flood = Flood::login(&node, 0);
+        let behind = format!("hot.{log}_behind_bytes");
+        fs::write(&stalls, "").unwrap();
+        thread::scope(|scope| {
+            let broker = scope.spawn(|| {
+                while stalls.exists() {
+                    flood.burst();
+                }
+            });
+            eventually("the log is at its limit", || node.stat(&behind) > 3 * MIB + MIB / 2);
+            let cycles = node.stat("thread.composite.cycles");
+            eventually("the order thread goes on", || {
+                node.stat("thread.composite.cycles") > cycles + 500
+            });
+            assert!(node.stat(&behind) <= 4 * MIB && node.stat("hot.bytes") <= 8 * MIB);
+            fs::remove_file(&stalls).unwrap();
+            broker.join().unwrap();
+        });
+        node.stop_in_order();
+        Replay::equal_to_event_log(&node.site);
+    }
+}
+
+#[test]
+fn a_failed_sync_of_the_events_stops_the_node_and_loses_nothing() {
+    let mut site = site(Logs::BehindOnDisk);
+    let [fails, _] = give_bad_disk_for(&mut site, "events");
+    let mut node = with_a_bid(site);
+    fs::write(&fails, "").unwrap();
+    node.must_fail();
+    must_say(&node.site.log_text(), &["events/00000000.seg: the disk did not take"]);
+    let session = control_of(&node).session;
+
+    fs::remove_file(fails).unwrap();
+    node.start_again();
+    Broker::login(&node, "ALFA01").must_hear(&FIRST_BID);
+    node.stop_in_order();
+    assert_eq!(control_of(&node).session, session);
+    Replay::equal_to_event_log(&node.site);
+}
+
+#[test]
+fn a_snapshot_waits_until_the_disk_has_its_events() {
+    let setup = Setup { logs: Logs::OnDisk, snapshot_every: 2_000, ..Setup::default() };
+    let mut site = Site::new(&setup);
+    let [_, stalls] = give_bad_disk_for(&mut site, "events");
+    let node = Node::start_at(site);
+    fs::write(&stalls, "").unwrap();
+    let mut flood = Flood::login(&node, 0);
+    while flood.number < 4_000 {
+        flood.burst();
+    }
+    // Two checkpoints pass, so the commands are durable, and the shadow engine has had its time.
+    for _ in 0..2 {
+        let durable = node.stat("durable.position");
+        eventually("there is a checkpoint", || node.stat("durable.position") > durable);
+    }
+    assert_eq!(snapshots_of(&node.site), [] as [PathBuf; 0]);
+    fs::remove_file(stalls).unwrap();
+    eventually("there is a snapshot", || !snapshots_of(&node.site).is_empty());
+}
