@@ -8,10 +8,9 @@ use std::fs::File;
 use std::io;
 use std::os::unix::fs::FileExt as _;
 use std::path::PathBuf;
-use std::sync::atomic::Ordering::{Acquire, Release};
-use std::sync::atomic::{AtomicBool, AtomicU64};
+use std::sync::atomic::AtomicU64;
 use std::sync::mpsc::{Receiver, RecvTimeoutError, Sender, channel};
-use std::sync::{Arc, Mutex};
+use std::sync::{Arc, Mutex, OnceLock};
 use std::thread::{self, JoinHandle};
 use std::time::{Duration, Instant};
 
@@ -47,9 +46,8 @@ pub(crate) struct Behind {
     kind: LogKind,
     /// Only the holder of this lock writes the files. `None` once the log's writer has ended.
     progress: Mutex<Option<Progress>>,
-    has_failed: AtomicBool,
-    /// The error that has ended all writes, until somebody takes it.
-    failure: Mutex<Option<StoreError>>,
+    /// The error that has ended all writes.
+    failure: OnceLock<StoreError>,
     /// The number of hot segments that are not in memory.
     pub(crate) on_disk: AtomicU64,
 }
@@ -73,21 +71,27 @@ impl Behind {
             memory: Arc::clone(&log.memory),
             kind: log.kind,
             progress: Mutex::new(Some(progress)),
-            has_failed: AtomicBool::new(false),
-            failure: Mutex::default(),
+            failure: OnceLock::new(),
             on_disk: AtomicU64::default(),
         }
     }
 
     /// Fails once a write or a sync has failed.
     pub(crate) fn check(&self) -> Result<(), StoreError> {
-        if !self.has_failed.load(Acquire) {
-            return Ok(());
-        }
-        Err(lock(&self.failure).take().unwrap_or_else(|| StoreError::Unsynced {
-            path: self.memory.directory().to_owned(),
-            source: io::Error::other("an earlier write has failed"),
-        }))
+        let Some(failure) = self.failure.get() else { return Ok(()) };
+        let copy = |error: &io::Error| io::Error::new(error.kind(), error.to_string());
+        Err(match failure {
+            StoreError::NoSpace { path, need, free } => {
+                StoreError::NoSpace { path: path.clone(), need: *need, free: *free }
+            }
+            StoreError::Unsynced { path, source } | StoreError::Io { path, source, .. } => {
+                StoreError::Unsynced { path: path.clone(), source: copy(source) }
+            }
+            other => StoreError::Unsynced {
+                path: self.memory.directory().to_owned(),
+                source: io::Error::other(other.to_string()),
+            },
+        })
     }
 
     /// Makes the log durable up to `end`, which is appended. Blocks until the disk has it.
@@ -155,8 +159,10 @@ impl Behind {
     ) -> Result<(), StoreError> {
         let mut progress = lock(&self.progress);
         self.check()?;
-        let worked = progress.as_mut().map_or(Ok(()), work);
-        worked.inspect_err(|_| self.has_failed.store(true, Release))
+        if let Err(error) = progress.as_mut().map_or(Ok(()), work) {
+            self.failure.set(error).expect("no work follows a failure");
+        }
+        self.check()
     }
 
     fn sync(&self, progress: &mut Progress, end: Position) -> Result<(), StoreError> {
@@ -239,7 +245,7 @@ impl Behind {
 
 impl std::fmt::Debug for Behind {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.debug_struct("Behind").field("has_failed", &self.has_failed).finish_non_exhaustive()
+        f.debug_struct("Behind").field("failure", &self.failure).finish_non_exhaustive()
     }
 }
 
@@ -293,9 +299,8 @@ impl Worker {
         let mut pause = PAUSES[0];
         while stopped.recv_timeout(pause) == Err(RecvTimeoutError::Timeout) {
             let end = self.log.final_end();
-            if let Err(error) = self.catch_up(end) {
-                // Nobody waits for this thread, so the next caller gets its error.
-                *lock(&self.behind.failure) = Some(error);
+            // The node learns of a failure from `Behind::check`.
+            if self.catch_up(end).is_err() {
                 return;
             }
             pause = match end.0.saturating_sub(std::mem::replace(&mut last, end).0) {
