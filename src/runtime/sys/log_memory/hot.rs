@@ -305,7 +305,11 @@ fn remove_hot_files(directory: &Path) -> io::Result<()> {
             remove(&path)?;
         }
     }
-    remove(&directory.join(HOT_LINK))
+    // A copy that has followed the link has a directory in its place.
+    match fs::remove_dir_all(directory.join(HOT_LINK)) {
+        Err(error) if error.kind() == ErrorKind::NotFound => Ok(()),
+        removed => removed,
+    }
 }
 
 fn remove(path: &Path) -> io::Result<()> {
