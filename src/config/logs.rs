@@ -16,7 +16,7 @@ use super::{Durability, Logs};
 /// can allocate at once.
 const SEGMENT_MIB: RangeInclusive<u64> = 1..=4096;
 /// Memory for the hot segments of both logs, in MiB.
-const HOT_MIB: RangeInclusive<u64> = 1..=65_536;
+const HOT_MIB: RangeInclusive<u64> = 8..=65_536;
 /// Percentage of the disk in use. 101 is never reached and turns the measure off.
 const PERCENT: RangeInclusive<u8> = 50..=101;
 
