@@ -149,7 +149,7 @@ fn a_reader_follows_the_log_across_restarts_of_its_writer() {
 fn at_the_limit_the_log_has_no_room_until_its_oldest_segment_is_committed() {
     let log = HotLog::new();
     let mut writer = log.start();
-    append_to(&mut writer, 4 * SEGMENT - 50_000, 100);
+    append_to(&mut writer, 4 * SEGMENT - 200_000, 100);
     assert!(!writer.has_room());
     assert_eq!(log.hot_files().len(), 4);
     commit_all(&mut writer);

@@ -11,7 +11,7 @@ use rialto_site::{Logs, Node, Outcome as _, QUICK_MS, Setup, eventually, must_sa
 
 use crate::cluster::Cluster;
 use crate::recovery::{control_of, lose_power};
-use crate::replay::{damage_at, read_log};
+use crate::replay::{damage_at, first_hot_segment, read_log};
 use crate::retention::{self, Flood, first_is_gone};
 use crate::snapshots::snapshots_of;
 
@@ -21,7 +21,7 @@ fn a_running_leader_repairs_what_another_program_cannot_read() {
     let (leader, mut alfa) = cluster.traded();
     (0..3).for_each(|at| cluster.comes_to_have(at, leader));
     let events = cluster.nodes[leader].site.events();
-    let (segment, bytes) = (events.join("00000000.seg"), 64..512);
+    let (segment, bytes) = (first_hot_segment(&events), 64..512);
     let sound = fs::read(&segment).unwrap()[bytes.clone()].to_vec();
     File::options().write(true).open(&segment).unwrap().write_all_at(&[0; 448], 64).unwrap();
     let mut reader = Reader::open(&events).unwrap();
@@ -185,7 +185,7 @@ fn damage_across_the_durable_position_costs_the_incarnation_if_a_gap_stays() {
     // The other hosts serve no frames after the durable position, as if they lacked them.
     let others = (0..3).filter(|at| *at != cut.follower).map(|at| &cut.cluster.nodes[at]);
     for node in others {
-        let segment = node.site.commands().join("00000000.seg");
+        let segment = first_hot_segment(&node.site.commands());
         let mut bytes = fs::read(&segment).unwrap();
         bytes[usize::try_from(cut.starts[PowerCut::DURABLE].0).unwrap()] ^= 1;
         // A new file, so that the node keeps its mapping of the sound one.

@@ -108,9 +108,9 @@ fn while_the_disk_stands_orders_wait_at_the_limit_and_then_all_are_answered() {
                 }
             });
             eventually("the log is at its limit", || node.stat(&behind) > 3 * MIB + MIB / 2);
-            let cycles = node.stat("thread.composite.cycles");
+            let cycles = node.stat("thread.order_entry.cycles");
             eventually("the order thread goes on", || {
-                node.stat("thread.composite.cycles") > cycles + 500
+                node.stat("thread.order_entry.cycles") > cycles + 500
             });
             assert!(node.stat(&behind) <= 4 * MIB && node.stat("hot.bytes") <= 8 * MIB);
             fs::remove_file(&stalls).unwrap();

@@ -286,13 +286,15 @@ pub(crate) fn lose_from(position: Position, log: &Path) {
     }
 }
 
-/// Changes the control file to one of an earlier boot, as after a power loss.
+/// Changes the control file to one of an earlier boot, as after a power loss at which the disk had
+/// all frames.
 pub(crate) fn lose_power(node: &Node) {
     let path = node.site.disk.join("control/control");
     let mut control = ControlFile::open(&path).unwrap();
     let state = *control.state().unwrap();
     control.store(Control { boot_id: [7; 16], ..state }).unwrap();
     for log in [node.site.commands(), node.site.events()] {
+        rialto::event_store::write_out(&log, 0).unwrap();
         fs::remove_file(log.join("positions")).unwrap();
     }
 }

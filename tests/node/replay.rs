@@ -1,7 +1,7 @@
 //! Reads the logs of a node from outside, and replays its commands with a separate engine.
 
 use std::fs;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use rialto::engine::{Engine, FrameList, IndexSeed};
 use rialto::event_store::Reader;
@@ -95,6 +95,14 @@ pub(crate) fn stop_and_replay(node: &mut Node) -> Replay {
     let replay = Replay::equal_to_event_log(&node.site);
     assert_eq!(replay.books(), books);
     replay
+}
+
+/// The file of a running node's first segment that its readers map, which is still hot.
+pub(crate) fn first_hot_segment(log: &Path) -> PathBuf {
+    let files = fs::read_dir(log.join("hot").read_link().unwrap()).unwrap();
+    let first = files.map(|file| file.unwrap().path()).min().unwrap();
+    assert!(first.file_name().unwrap().to_string_lossy().starts_with("00000000."));
+    first
 }
 
 /// Changes the first segment of a log. `change` gets the bytes from `position` on.

@@ -4,6 +4,7 @@ use std::fs::{self, File};
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
+use rialto::event_store::{Reader, write_out};
 use rialto_site::{
     Broker, Logs, Node, STEADY_MS, Setup, eventually, fails, must_say, rialto, succeeds,
 };
@@ -11,8 +12,8 @@ use rialto_site::{
 use crate::bad_disk::{BadSector, in_mount_namespace};
 use crate::cluster::Cluster;
 use crate::images;
-use crate::recovery::control_of;
-use crate::replay::read_log;
+use crate::recovery::{control_of, durable_now};
+use crate::replay::{first_hot_segment, read_log};
 use crate::retention::{self, Flood};
 
 const SEGMENT_BYTES: u64 = 1 << 20;
@@ -50,6 +51,14 @@ fn filled_cluster(count: u64) -> (Cluster, usize) {
     (cluster, leader)
 }
 
+/// Kills a node, and leaves its frames only in the files of the segments.
+fn kill_without_hot_segments(node: &mut Node) {
+    node.kill9();
+    for log in [node.site.commands(), node.site.events()] {
+        write_out(&log, 0).unwrap();
+    }
+}
+
 /// Copies the command log of a stopped node.
 fn copy_commands(node: &Node) -> PathBuf {
     let copy = node.site.disk.join("copy");
@@ -69,7 +78,7 @@ fn a_lone_host_removes_nothing_and_is_repaired_from_a_copy() {
     in_mount_namespace(|| {
         let mut node = Node::start_with(&setup());
         drop(Broker::with_a_bid(&node));
-        node.kill9();
+        kill_without_hot_segments(&mut node);
         let (commands, copy) = (node.site.commands(), copy_commands(&node));
         let sound = fs::read(first_segment(&commands)).unwrap();
         // The block with the log's end, and the one with the segment's header.
@@ -90,6 +99,22 @@ fn a_lone_host_removes_nothing_and_is_repaired_from_a_copy() {
         must_say(&repaired, &[&sector.file()]);
         assert!(sector.is_replaced() && fs::read(first_segment(&commands)).unwrap() == sound);
         node.start_again();
+        Broker::login(&node, "ALFA01").must_hear(&["system S", "accepted #1 B 100 ACME 24.00"]);
+    });
+}
+
+#[test]
+fn a_start_after_a_kill_repairs_a_sector_from_the_hot_segment() {
+    in_mount_namespace(|| {
+        let mut node = Node::start_with(&setup());
+        drop(Broker::with_a_bid(&node));
+        fill(&node, 1);
+        let commands = node.site.commands();
+        eventually("it is durable", || durable_now(&node).0 > SEGMENT_BYTES);
+        node.kill9();
+        let sector = BadSector::at(&first_segment(&commands), MIDDLE);
+        node.start_again();
+        assert!(sector.is_replaced());
         Broker::login(&node, "ALFA01").must_hear(&["system S", "accepted #1 B 100 ACME 24.00"]);
     });
 }
@@ -116,7 +141,7 @@ fn a_start_repairs_either_log_and_keeps_its_incarnation() {
         let (mut cluster, leader) = filled_cluster(1);
         let at = (leader + 1) % 3;
         let node = &mut cluster.nodes[at];
-        node.kill9();
+        kill_without_hot_segments(node);
         let incarnation = control_of(node).incarnation;
         let sectors = [node.site.commands(), node.site.events()]
             .map(|log| BadSector::at(&first_segment(&log), MIDDLE));
@@ -154,7 +179,11 @@ fn a_leader_repairs_a_sector_that_a_joining_host_needs() {
 fn a_host_repairs_a_sector_of_the_events_that_it_sends_in_an_image() {
     in_mount_namespace(|| {
         let mut cluster = images::cluster(&Setup { logs: setup().logs, ..retention::setup() });
-        images::flood(&cluster, 0);
+        let mut flood = Flood::login(&cluster.nodes[0], images::flood(&cluster, 0));
+        let is_hot = |node: &Node| Reader::open(&node.site.events()).unwrap().hot_start().0 == 0;
+        while cluster.nodes.iter().any(is_hot) {
+            flood.burst();
+        }
         // Any host may be the sender. Each has its sector in another place.
         let spoil = |(node, offset): (&Node, u64)| {
             BadSector::at(&first_segment(&node.site.events()), offset)
@@ -170,7 +199,7 @@ fn a_host_repairs_a_sector_of_the_events_that_it_sends_in_an_image() {
 #[test]
 fn a_process_that_cannot_read_a_recent_page_names_the_file() {
     let mut node = Node::start_with(&setup());
-    let segment = first_segment(&node.site.commands());
+    let segment = first_hot_segment(&node.site.commands());
     File::options().write(true).open(&segment).unwrap().set_len(0).unwrap();
     node.site.await_log(&format!("{}: cannot read a mapped page", segment.display()));
     eventually("the node ends", || !node.is_running());
