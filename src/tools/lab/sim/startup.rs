@@ -80,6 +80,7 @@ impl World {
         }
         let mut was = Control {
             incarnation: file.incarnation,
+            term: file.state.term,
             vote: file.state.vote,
             members: file.state.members.to_records(),
             members_index: file.state.members_index,
@@ -112,12 +113,12 @@ impl World {
             image: installed.as_ref().map(|(members, index)| (members, *index)),
             snapshots: snapshot.as_slice(),
         };
-        let (_, Control { incarnation, vote, members, members_index, .. }) =
+        let (_, Control { incarnation, term, vote, members, members_index, .. }) =
             start_up(evidence, found, log);
         self.incarnations += u64::from(has_run && incarnation != was.incarnation);
         (file.incarnation, self.host_mut(host).id.incarnation) = (incarnation, incarnation);
         let members = Members::from_records(&members);
-        file.state = ControlState { vote, members, members_index, term: file.state.term };
+        file.state = ControlState { vote, members, members_index, term };
     }
 
     fn process(&mut self, host: u32, log: SimLog, file: ControlFile) -> Process {
