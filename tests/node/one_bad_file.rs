@@ -2,7 +2,7 @@
 //! then has every confirmed order, or refuses and changes nothing, or takes a new session id.
 //!
 //! No file can tell two states apart, so they are not tried: all files put back together, and a
-//! copy of the journal that was made after the last checkpoint.
+//! copy of the journal or of `positions` that was made after the last checkpoint.
 
 use std::collections::BTreeMap;
 use std::fs::{self, Permissions};
@@ -309,9 +309,9 @@ fn try_bad_files(end: End, count: usize) {
         }
         tried += 1;
         files.lay_out(&history.node.site);
+        print!("{end:?}, {}, {harm:?}: ", path.display());
         let outcome = history.run(&[]);
-        let result = outcome.as_ref().map_err(|said| said.lines().last());
-        println!("{end:?}, {}, {harm:?}: {result:?}", path.display());
+        println!("{:?}", outcome.as_ref().map_err(|said| said.lines().last()));
         let Err(said) = outcome else { continue };
 
         refusals += 1;

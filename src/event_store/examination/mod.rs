@@ -26,14 +26,18 @@ use crate::{
 const EARLIER_UNSYNCED_BYTES_ALONE: u64 = 5 * FRAME_BYTES_MAX;
 const EARLIER_UNSYNCED_BYTES_REPLICATED: u64 = 16 << 20;
 
-/// Whether the page cache still has all that the last run has written to the log in `directory`.
-/// It does not if the machine has restarted since, or the file system was mounted again.
+/// Whether memory still has all that the last run has written to the log in `directory`. It does
+/// not if the machine has restarted since, the file system was mounted again, or the hot segments
+/// are gone.
 ///
 /// # Errors
 /// An error of the operating system.
 pub fn has_kept_memory(directory: &Path, control: Option<&Control>) -> Result<bool, StoreError> {
     let boot = boot_id().map_err(StoreError::io("read the boot id for", directory))?;
-    Ok(control.is_none_or(|known| known.boot_id == boot) && committed(directory)?.is_some())
+    let Some(committed) = committed(directory)? else { return Ok(false) };
+    // A positions file that ends before the checkpoint is an earlier copy, which does not name all
+    // hot segments.
+    Ok(control.is_none_or(|known| known.boot_id == boot && known.durable <= committed))
 }
 
 fn committed(directory: &Path) -> Result<Option<Position>, StoreError> {
