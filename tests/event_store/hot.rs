@@ -84,7 +84,7 @@ fn a_long_log_reuses_a_few_segments_in_memory_and_leaves_none() {
         commit_to(&mut writer, number * SEGMENT);
         inodes.extend(log.hot_files().iter().flat_map(|path| path.metadata()).map(|it| it.ino()));
     }
-    assert!((3..=8).contains(&inodes.len()), "{} files in memory", inodes.len());
+    assert!((3..=4).contains(&inodes.len()), "{} files in memory", inodes.len());
     assert!(writer.reader().hot_statistics().bytes <= 4 * SEGMENT);
     let last = last_record(&writer);
     assert_eq!(read_on(&mut log.reader()), last);

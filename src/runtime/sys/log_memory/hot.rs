@@ -90,8 +90,11 @@ impl HotSegments {
         Ok((hot, segment))
     }
 
-    /// Makes the next segment, with `header`. It gives up those before `passed` that are full and
-    /// durable, and reuses one that no reader maps. `None` if the limit allows no further one yet.
+    /// Makes the next segment, with `header`. It gives up the oldest if that is durable and ends
+    /// before `passed`, and reuses it if no reader maps it. `None` if the limit allows no further
+    /// one yet.
+    ///
+    /// Their number never falls, because a disk that was late once will be late again.
     ///
     /// # Errors
     /// An error of the operating system; [`ErrorKind::StorageFull`] if the disk has no room either.
@@ -103,10 +106,8 @@ impl HotSegments {
     ) -> io::Result<Option<Arc<Segment>>> {
         let number = self.end;
         let mut reused = None;
-        while let Some(old) = self.give_up_oldest(passed) {
-            if reused.is_none() {
-                reused = self.reuse(old.segment, &old.path, pace);
-            }
+        if let Some(old) = self.give_up_oldest(passed) {
+            reused = self.reuse(old.segment, &old.path, pace);
             // A reader that still maps it keeps the file without its name.
             remove(&old.path)?;
         }
@@ -165,7 +166,7 @@ impl HotSegments {
             let first = segment.map.as_mut_ptr().wrapping_add(offset);
             // No slice of the mapping exists: this is its only owner in this process, and the
             // exclusive lock shows that no other process maps the file (rule 5).
-            // SAFETY: a step lies within the segment, whose mapping is writable and outlives the call.
+            // SAFETY: a step lies within the mapping, which is writable and outlives the call.
             unsafe { first.write_bytes(0, super::to_usize(bytes)) };
         }
         segment.file.lock_shared().ok()?;
