@@ -12,7 +12,7 @@
 //! | `log` | the mapped segments that writer and readers share, from preparation to retirement |
 //! | `journal` | makes commands durable before their commit |
 //! | `durability` | writes hot segments to the disk, and syncs them |
-//! | `examination` | what a start finds: whether a stopped node's files have all confirmed commands |
+//! | `examination` | whether a stopped node's files have all confirmed commands |
 //! | `integrity` | finds the end of a log; checks and repairs |
 //! | `node_state` | control file, identity and snapshots |
 //! | `copies` | copies of a log on other nodes and in the archive |

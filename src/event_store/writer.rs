@@ -52,7 +52,8 @@ pub struct Options {
     pub durable: Position,
     /// Length of the part after `durable` whose pages may have reached the disk in any order,
     /// because the machine failed before they were synced. Sound frames in this part after a damage
-    /// do not prove that the log was complete. The log is then cut at the damage. 0 if only the process can have ended.
+    /// do not prove that the log was complete. The log is then cut at the damage. 0 if only the
+    /// process can have ended.
     pub unsynced: u64,
     /// Frames with a higher index are cut in the same way, with all later frames. For an event log
     /// that has events of lost commands.
@@ -267,7 +268,7 @@ impl Writer {
         Ok(())
     }
 
-    /// Makes all frames in hot segments durable, if the log has any. Blocks until the disk has them.
+    /// Makes all frames in hot segments durable, if the log has any.
     ///
     /// # Errors
     /// As [`Writer::sync`].
@@ -544,7 +545,7 @@ impl Writer {
 }
 
 impl Drop for Writer {
-    /// Leaves the whole log in its files. If the disk fails, the hot segments stay, as after a kill.
+    /// Leaves the whole log in its files. If the disk fails, the hot segments stay.
     fn drop(&mut self) {
         self.preparer.stop();
         self.behind_thread = None;

@@ -16,8 +16,8 @@ use crate::recovery::{control_of, durable_now, holds_order, lose_from};
 use crate::replay::{Replay, damage_at, read_log};
 use crate::snapshots::{snapshots_of, take_snapshot};
 
-/// A library that makes syncs of the log in `DISK_LOG` and writes to its journal fail while the file
-/// named in `DISK_FAILS` exists, and wait while that in `DISK_STALLS` does.
+/// A library that makes syncs of the log in `DISK_LOG` and writes to its journal fail while the
+/// file named in `DISK_FAILS` exists, and wait while that in `DISK_STALLS` does.
 const DISK: &str = r#"
 #define _GNU_SOURCE
 #include <dlfcn.h>
@@ -58,7 +58,8 @@ int fsync(int fd) {
 ssize_t pwrite64(int fd, const void *bytes, size_t count, off64_t offset) {
     static ssize_t (*next)(int, const void *, size_t, off64_t);
     if (!next) next = dlsym(RTLD_NEXT, "pwrite64");
-    return is_in(fd, getenv("DISK_LOG")) && is_in(fd, "/journal") && fails() ? -1 : next(fd, bytes, count, offset);
+    int is_journal = is_in(fd, getenv("DISK_LOG")) && is_in(fd, "/journal");
+    return is_journal && fails() ? -1 : next(fd, bytes, count, offset);
 }
 "#;
 

@@ -265,7 +265,7 @@ impl Journal {
     /// # Errors
     /// As [`Journal::journaled`].
     pub fn close(&mut self) -> Result<(), StoreError> {
-        // While the journal is off, a checkpoint may pass its end. So it gets the last frames first.
+        // While the journal is off, a checkpoint may pass its end, so it is drained first.
         self.drain()?;
         self.set_durability(Durability::Memory);
         self.drain()

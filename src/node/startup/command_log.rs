@@ -263,7 +263,8 @@ impl Recovery<'_> {
                 let beginning = beginning_of(&self.config.logs().commands());
                 has_peers && beginning.is_ok_and(|it| it.end <= known.durable.max(Position::FIRST))
             }
-            // A missing file may be on a disk that is not mounted. Only a lone node has other events.
+            // A missing file may be on a disk that is not mounted. Only a lone node has other
+            // events.
             Finding::LogMissing | Finding::ControlMissing | Finding::OtherEvents => false,
             Finding::NoLog
             | Finding::Stopped

@@ -1,5 +1,6 @@
 //! The start of a node: recovers both logs and the engine. [`boot`] has the steps, which are the
-//! same with and without a cluster. `alone` and `crate::cluster` add what only one kind of node does.
+//! same with and without a cluster. `alone` and `crate::cluster` add what only one kind of node
+//! does.
 
 pub(crate) mod alone;
 pub(crate) mod boot;

@@ -472,8 +472,8 @@ impl Segment {
     }
 
     /// Loads the pages of these positions, as far as the file has them. Returns the first position
-    /// that the disk cannot read, if there is one. Unless the segment is in memory, this is a system
-    /// call. A page fault on a sector that the disk cannot read would end the process with SIGBUS.
+    /// that the disk cannot read, if there is one. Unless the segment is in memory, this is a
+    /// system call. A page fault on such a sector would end the process with SIGBUS.
     #[must_use]
     pub fn first_unreadable(&self, range: Range<Position>) -> Option<Position> {
         let within = |at: Position| at.0.saturating_sub(self.start).min(self.map.len() as u64);

@@ -1,5 +1,5 @@
-//! Waits until both logs are durable up to a snapshot before it is stored. A snapshot that a power cut leaves
-//! ahead of either log is useless, and the older one that it has replaced is gone by then.
+//! Waits until both logs are durable up to a snapshot before it is stored. A snapshot that a power
+//! cut leaves ahead of either log is useless, and the older one that it has replaced is gone.
 
 use std::path::{Path, PathBuf};
 use std::thread;
