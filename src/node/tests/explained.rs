@@ -25,6 +25,7 @@ use crate::cluster::{FollowerCounters, LinkCounters, PeerCounters, ReplicaCounte
 use crate::monitoring::duty::ThreadCounters;
 use crate::monitoring::health::{AnswerCounters, Companions, HealthCounters, UpkeepCounters};
 use crate::monitoring::host::HostCounters;
+use crate::monitoring::hot::HotCounters;
 use crate::monitoring::journal::JournalCounters;
 use crate::monitoring::pins::PinCounters;
 use crate::network::access::AccessCounters;
@@ -47,6 +48,7 @@ fn sets() -> Vec<(&'static str, Vec<&'static str>)> {
         ("exchange", ExchangeCounters::NAMES.to_vec()),
         ("link", LinkCounters::NAMES.to_vec()),
         ("link.follower.0", FollowerCounters::NAMES.to_vec()),
+        ("hot", HotCounters::NAMES.to_vec()),
         ("journal", JournalCounters::NAMES.to_vec()),
         ("durable", DurableCounters::NAMES.to_vec()),
         ("engine", [EngineCounters::NAMES, EngineGauges::NAMES].concat()),
