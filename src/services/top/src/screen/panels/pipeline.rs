@@ -234,7 +234,8 @@ pub(in crate::screen) fn readers(model: &Model) -> Table {
 
 /// The bytes of the logs that wait for the engine, the disk and the reporter.
 fn backlogs(now: &Reading) -> impl Iterator<Item = (&'static str, u64)> {
-    let unsynced = now.get("hot.commands_behind_bytes") + now.get("hot.events_behind_bytes");
+    let unsynced =
+        now.get("hot.commands_behind_bytes").saturating_add(now.get("hot.events_behind_bytes"));
     let behind = |name| now.has(name).then(|| now.get(name));
     let backlogs = [
         ("engine", behind("engine.behind_bytes")),
