@@ -71,7 +71,10 @@ fn a_companion_has_its_own_files_and_nothing_of_the_node_or_of_another() {
         for set in ["CapInh", "CapPrm", "CapEff", "CapAmb"] {
             must_say(&status, &[&format!("{set}:\t0000000000000000")]);
         }
-        for allowed in ["wc -c $DATA/logs/events/* $DATA/logs/counters", "echo >file; rm file"] {
+        for allowed in [
+            "wc -c $DATA/logs/events/[0p]* $DATA/logs/*/hot/* $DATA/logs/counters",
+            "echo >file; rm file",
+        ] {
             host.run(own, allowed).must_succeed();
         }
         let settings = host.run(own, "cat $RIALTO_CONFIG").must_succeed();
