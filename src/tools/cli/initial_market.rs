@@ -20,8 +20,10 @@ use rialto_config::{Config, ConfigError};
 use rialto_control_plane::founding::FoundingFiles;
 use rialto_control_plane::registry::{Grant, Role};
 use rialto_engine::Engine;
-use rialto_event_store::{Durability, is_blank_log};
-use rialto_node::{MakeMarket, OnLoss, founds, has_begun, has_unfinished_market, recover_log};
+use rialto_event_store::{Durability, StoreError, is_blank_log};
+use rialto_node::{
+    MakeMarket, NodeError, OnLoss, founds, has_begun, has_unfinished_market, recover_log,
+};
 use rialto_protocol::types::Nanos;
 use rialto_runtime::agent::real_time;
 use tracing::{info, warn};
@@ -74,10 +76,19 @@ fn recover_unless_begun(config: &Config, on_loss: OnLoss) -> Result<(), CliError
         Some(_) => FoundingFiles::of(config).exist(),
         None => config.cluster().is_some(),
     };
-    if may_be_founding || is_blank_log(&config.logs().commands())? {
-        recover_log(config, on_loss)?;
+    if !may_be_founding && !is_blank_log(&config.logs().commands())? {
+        return Ok(());
     }
-    Ok(())
+    let is_lone_venue = config.venue().is_some() && config.cluster().is_none();
+    match recover_log(config, on_loss) {
+        // The caller names the remedy of a lone venue, which has only one.
+        Err(NodeError::Store(StoreError::LogMissing { .. }))
+            if is_lone_venue && !may_be_founding =>
+        {
+            Ok(())
+        }
+        recovered => Ok(recovered?),
+    }
 }
 
 #[expect(clippy::needless_pass_by_value, reason = "for `map_err`")]
@@ -143,8 +154,9 @@ impl<'a> InitialMarket<'a> {
             founding.exist() && (is_empty || (config.cluster().is_some() && !has_begun(config)?));
         if is_empty && !founds && config.cluster().is_none() {
             let why = format!(
-                "{}: the log of this venue is gone. Bring the directory back, or move the venue's \
-                 files away and use `rialto restore` with a backup, which undoes all later trades",
+                "{}: the log of this venue is gone. If you have moved the venue, correct the paths \
+                 in host.toml. Otherwise bring the directory back, or move the venue's files away \
+                 and use `rialto restore` with a backup, which undoes all later trades",
                 config.logs().commands().display()
             );
             return Err(io::Error::other(why).into());
