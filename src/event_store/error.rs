@@ -16,8 +16,10 @@ use crate::log::segment::{LogKind, SEGMENT_BYTES_MAX, SEGMENT_BYTES_MIN};
 /// The remedy for a node's file that is missing, damaged, or not of the same moment as the others.
 pub(crate) const PUT_BACK_OR_ACCEPT: &str = "Nothing was changed. Put back the files as the node \
     has last written them; an earlier copy will not do. Otherwise start once with `rialto run \
-    --new-incarnation`. A host of a cluster then gets the log from the others. A lone node may lose \
-    its last confirmed orders, cancels all open ones, and begins a new session";
+    --new-incarnation`. A host of a cluster then gets the log from the others. A lone node may \
+    lose its last confirmed orders, cancels all open ones, and begins a new session. It also loses \
+    all orders after the first damaged frame, so first check the command log with `rialto log \
+    verify`";
 
 /// Why a log cannot be opened, extended or read.
 #[derive(Debug, thiserror::Error)]

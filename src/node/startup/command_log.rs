@@ -174,11 +174,15 @@ impl Recovery<'_> {
         // 2. Record a loss first, so that no later start can overlook it. Other hosts repair bad
         // segments, and a missing log is a loss by itself.
         let is_lost = !matches!(finding, Finding::BadSegments | Finding::LogMissing);
+        info!(?finding, "examined the command log");
         if fault.is_some() && is_lost {
-            error!(
-                ?finding,
-                "this host may have lost confirmed commands, and goes on without them"
-            );
+            // A restore begins without a control file.
+            if self.on_loss != OnLoss::Accept || finding != Finding::ControlMissing {
+                error!(
+                    ?finding,
+                    "this host may have lost confirmed commands, and goes on without them"
+                );
+            }
             found.known = self.renounce(&found)?;
         }
 
@@ -378,7 +382,11 @@ fn remove(path: &Path) -> Result<(), NodeError> {
 /// Renames a file that is no longer used, and so keeps it for a diagnosis.
 fn keep_aside(path: &Path) -> Result<(), NodeError> {
     let aside = path.with_extension(format!("aside-{}", real_time().0));
-    settle_name(path, fs::rename(path, aside))
+    let renamed = fs::rename(path, &aside);
+    if renamed.is_ok() {
+        warn!(from = %path.display(), to = %aside.display(), "renamed a file that is not trusted");
+    }
+    settle_name(path, renamed)
 }
 
 /// Syncs the directory after a file was renamed or removed, with the result `changed`. A file that

@@ -55,7 +55,8 @@ pub struct Args {
     books_out: Option<PathBuf>,
     /// Start although a file of the log or the control file is missing, damaged or an earlier copy.
     /// A host of a cluster fetches the log from the others. A lone host loses the orders that its
-    /// files lack: the trading day continues under a new session id, or a new exchange begins.
+    /// files lack, and all after the first damaged frame, which `rialto log verify` finds. The
+    /// trading day continues under a new session id, or a new exchange begins.
     #[arg(long)]
     new_incarnation: bool,
     /// Source ports whose connections and datagrams order entry echoes: set by `rialto bench`.
