@@ -181,6 +181,15 @@ pub enum StoreError {
         /// The log's directory.
         path: PathBuf,
     },
+    /// The hot segments of a node that did not stop in order are gone, or belong to another copy.
+    #[error(
+        "the log in {} may lack its last frames, because its node did not stop in order and its \
+         hot segments are gone: start the node, which restores them", path.display()
+    )]
+    HotLost {
+        /// The log's directory.
+        path: PathBuf,
+    },
     /// The end of the log is only in the hot segments of a node that was killed.
     #[error(
         "the log in {} is on the disk only up to position {durable}, and its node has ended without \

@@ -4,7 +4,9 @@ use std::path::PathBuf;
 use std::{fs, thread};
 
 use rialto::sys::log_memory::remove_hot_segments;
-use rialto_site::{Broker, Logs, Node, Setup, Site, eventually, must_say, run};
+use rialto_site::{
+    Broker, Logs, Node, Setup, Site, Small, eventually, fails, must_say, rialto, run,
+};
 
 use crate::failed_sync::give_bad_disk_for;
 use crate::health::doctor_command;
@@ -57,6 +59,9 @@ fn losing_the_hot_segments_of_a_killed_node_counts_as_a_power_cut() {
         node.kill9();
         let session = control_of(&node).session;
         remove_hot_segments(&node.site.disk);
+        let mut book = rialto();
+        book.args(["book", "ACME", "--config"]).arg(node.site.config());
+        must_say(&fails(&mut book), &["may lack its last frames", "start the node"]);
 
         node.start_again();
         if logs == Logs::OnDisk {
@@ -124,14 +129,14 @@ fn while_the_disk_stands_orders_wait_at_the_limit_and_then_all_are_answered() {
 #[test]
 fn a_failed_sync_of_the_events_stops_the_node_and_loses_nothing() {
     let mut site = site(Logs::BehindOnDisk);
-    let [fails, _] = give_bad_disk_for(&mut site, "events");
+    let [failing, _] = give_bad_disk_for(&mut site, "events");
     let mut node = with_a_bid(site);
-    fs::write(&fails, "").unwrap();
+    fs::write(&failing, "").unwrap();
     node.must_fail();
     must_say(&node.site.log_text(), &["events/00000000.seg: the disk did not take"]);
     let session = control_of(&node).session;
 
-    fs::remove_file(fails).unwrap();
+    fs::remove_file(failing).unwrap();
     node.start_again();
     Broker::login(&node, "ALFA01").must_hear(&FIRST_BID);
     node.stop_in_order();

@@ -8,6 +8,7 @@ use std::thread;
 use std::time::Duration;
 
 use rialto_protocol::types::Position;
+use rialto_runtime::sys::log_positions::names_hot_segments;
 
 use crate::log::Log;
 use crate::{Reader, StoreError, WriterState};
@@ -110,6 +111,18 @@ impl Reader {
     pub fn in_files(&self) -> Position {
         let committed = self.committed();
         self.log.memory.durable().map_or(committed, |durable| durable.min(committed))
+    }
+
+    /// Fails if the log's end was in hot segments that are gone.
+    ///
+    /// # Errors
+    /// [`StoreError::HotLost`].
+    #[doc(hidden)]
+    pub fn check_has_its_end(&self) -> Result<(), StoreError> {
+        if !self.log.is_live() && names_hot_segments(&self.directory()) {
+            return Err(StoreError::HotLost { path: self.directory() });
+        }
+        Ok(())
     }
 
     /// The position from which the log is in hot segments; 0 if it has none.

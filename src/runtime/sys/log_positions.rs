@@ -42,6 +42,16 @@ impl HotRange {
     }
 }
 
+/// Whether the positions file of the log in `directory` names hot segments, whether or not they
+/// still exist. The files of the segments may then lack the log's end.
+#[must_use]
+pub fn names_hot_segments(directory: &Path) -> bool {
+    let mut magic = [0; 8];
+    let file = File::open(directory.join(POSITIONS_FILE));
+    let read = file.and_then(|file| sectors::read_exact_at(&file, &mut magic, 0));
+    read.is_ok() && u64::from_le_bytes(magic) == HOT_MAGIC
+}
+
 /// The commit position of the log in `directory`, if it was written since the machine's boot and
 /// since the file system was mounted.
 ///
@@ -234,9 +244,7 @@ impl Positions {
         let path = directory.join(POSITIONS_FILE);
         // Hot segments that were not written out are lost. The commit position then falls, so the
         // readers that still map this file must not see the new one.
-        let mut magic = [0; 8];
-        let read = File::open(&path).and_then(|file| sectors::read_exact_at(&file, &mut magic, 0));
-        if read.is_ok() && u64::from_le_bytes(magic) == HOT_MAGIC {
+        if names_hot_segments(directory) {
             fs::remove_file(&path)?;
         }
         let file =

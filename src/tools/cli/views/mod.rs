@@ -54,7 +54,9 @@ impl NodeArgs {
             return Err(ViewsError::NoLog(path).into());
         }
         let mut progress = Progress::new("checking");
-        Ok(Reader::open_watched(&path, &mut |done, all| progress.at(done, all))?)
+        let events = Reader::open_watched(&path, &mut |done, all| progress.at(done, all))?;
+        events.check_has_its_end()?;
+        Ok(events)
     }
 }
 
