@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 
 use rialto_runtime::sys::file::{is_in_memory, is_volatile};
 
+use super::logs::HOT_DIRECTORY;
 use super::{Config, Durability};
 
 /// Why a directory is unsuitable for a node on this machine.
@@ -31,6 +32,15 @@ pub enum DiskError {
         /// The control file's directory.
         directory: PathBuf,
     },
+    /// Hot segments there would gain nothing.
+    #[error(
+        "logs.hot_directory {} is not a directory on a tmpfs: name one, or remove the key",
+        directory.display()
+    )]
+    Hot {
+        /// The configured directory.
+        directory: PathBuf,
+    },
     /// The file system of a directory cannot be determined.
     #[error("cannot examine the file system of {}: {source}", directory.display())]
     Examine {
@@ -46,7 +56,7 @@ impl Config {
     /// need not exist yet. Returns whether the logs are lost at a reboot.
     ///
     /// # Errors
-    /// A directory that must reach a disk does not.
+    /// A directory that must reach a disk does not, or that of the hot segments is not in memory.
     pub fn check_disks(&self) -> Result<bool, DiskError> {
         let is_durable = self.logs().durability == Durability::Disk;
         // A lone node with "memory" promises nothing after a power cut. So a sandbox can run in a
@@ -60,6 +70,11 @@ impl Config {
         let are_volatile = examine(logs, is_volatile)?;
         if are_volatile && is_durable {
             return Err(DiskError::Logs { directory: logs.clone() });
+        }
+        // A host need not have the default directory.
+        let hot = &self.logs().hot.directory;
+        if hot != HOT_DIRECTORY && !(hot.is_dir() && examine(hot, is_in_memory)?) {
+            return Err(DiskError::Hot { directory: hot.clone() });
         }
         Ok(are_volatile)
     }

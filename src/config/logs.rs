@@ -15,6 +15,8 @@ use super::{Durability, Logs};
 /// Size of a segment in MiB. The lower limit holds many frames; the upper one is what a file system
 /// can allocate at once.
 const SEGMENT_MIB: RangeInclusive<u64> = 1..=4096;
+/// The default of `hot_directory`.
+pub(super) const HOT_DIRECTORY: &str = "/dev/shm";
 /// Memory for the hot segments of both logs, in MiB.
 const HOT_MIB: RangeInclusive<u64> = 8..=65_536;
 /// Percentage of the disk in use. 101 is never reached and turns the measure off.
@@ -42,7 +44,7 @@ impl Default for LogsTable {
             command_segment_mib: 64,
             event_segment_mib: 64,
             durability: "disk".to_owned(),
-            hot_directory: PathBuf::from("/dev/shm"),
+            hot_directory: PathBuf::from(HOT_DIRECTORY),
             hot_limit_mib: 512,
             refuse_orders_percent: 90,
             hand_over_percent: 95,

@@ -86,14 +86,28 @@ fn a_node_whose_hot_segments_are_removed_stops_in_order_and_loses_nothing() {
 
 #[test]
 fn without_room_in_memory_the_node_trades_and_the_doctor_warns() {
-    let site = site(Logs::OnDisk);
-    site.configure(&format!("logs.hot_directory = '{}'", site.disk.join("missing").display()));
+    let small = Some(Small::Snapshots { kib: 65_536 });
+    let site = Site::new(&Setup { logs: Logs::OnDisk, small, ..Setup::default() });
+    let tmpfs = site.logs.join("snapshots");
+    site.configure(&format!("logs.hot_directory = '{}'", tmpfs.display()));
     let mut node = with_a_bid(site);
     eventually("the doctor warns", || {
         run(&mut doctor_command(&node)).1.contains("hot segments beside the logs: 4")
     });
     node.crash_and_restart();
     Broker::login(&node, "ALFA01").must_hear(&FIRST_BID);
+}
+
+#[test]
+fn a_directory_for_hot_segments_that_is_not_in_memory_is_refused() {
+    let site = site(Logs::OnDisk);
+    for wrong in [site.disk.to_path_buf(), "/dev/shm/missing/hot".into(), "/dev/null".into()] {
+        site.configure(&format!("logs.hot_directory = '{}'", wrong.display()));
+        must_say(
+            &fails(&mut site.command()),
+            &["logs.hot_directory", "not a directory on a tmpfs"],
+        );
+    }
 }
 
 #[test]

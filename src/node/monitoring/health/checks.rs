@@ -416,10 +416,9 @@ fn clock(facts: &Facts) -> Option<Outcome> {
 fn hot(facts: &Facts) -> Option<Outcome> {
     let on_disk = facts.find("hot.on_disk").filter(|count| *count > 0)?;
     Some(warning(
-        format!(
-            "hot segments beside the logs: {on_disk}; memory has no room, so orders are slower"
-        ),
-        "give logs.hot_directory room for logs.hot_limit_mib and 256 MiB more, and restart the node",
+        format!("hot segments beside the logs: {on_disk}; that makes orders slower"),
+        "let the node write logs.hot_directory, give it room for logs.hot_limit_mib and 256 MiB \
+         more, and restart the node",
     ))
 }
 

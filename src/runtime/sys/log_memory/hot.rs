@@ -14,6 +14,7 @@ use std::time::Duration;
 
 use rialto_protocol::types::{Line, Position};
 use rustix::process::geteuid;
+use tracing::warn;
 
 use super::{LogMemory, LogWriter, Pace, Segment, SegmentFile, file, segment_path};
 use crate::sys::log_positions::{HOT_LINK, HotRange};
@@ -228,12 +229,9 @@ impl HotSegments {
 }
 
 /// Gives the log in `directory` an empty directory below `root`, with its own group and mode, and
-/// a link to it. Without `root` there is no link, and all hot segments lie beside the log.
+/// a link to it. If that cannot be made, all hot segments lie beside the log.
 fn link_directory(directory: &Path, root: &Path) -> io::Result<()> {
     remove_hot_files(directory)?;
-    if !root.is_dir() {
-        return Ok(());
-    }
     let own = std::path::absolute(root)?.join(own_name(directory)?);
     match own.symlink_metadata() {
         Ok(found) if found.is_dir() && found.uid() == geteuid().as_raw() => {
@@ -246,7 +244,10 @@ fn link_directory(directory: &Path, root: &Path) -> io::Result<()> {
         Err(_) => {}
     }
     let like = directory.metadata()?;
-    DirBuilder::new().mode(0o700).create(&own)?;
+    if let Err(error) = DirBuilder::new().mode(0o700).create(&own) {
+        warn!(directory = %own.display(), %error, "the hot segments lie beside the log instead");
+        return Ok(());
+    }
     chown(&own, None, Some(like.gid())).or_else(unless_not_permitted)?;
     fs::set_permissions(&own, like.permissions())?;
     symlink(&own, directory.join(HOT_LINK))
