@@ -80,7 +80,7 @@ impl World {
         }
         let mut was = Control {
             incarnation: file.incarnation,
-            term: file.state.term,
+            term: u32::try_from(file.state.term).expect("a term fits a frame"),
             vote: file.state.vote,
             members: file.state.members.to_records(),
             members_index: file.state.members_index,
@@ -118,7 +118,7 @@ impl World {
         self.incarnations += u64::from(has_run && incarnation != was.incarnation);
         (file.incarnation, self.host_mut(host).id.incarnation) = (incarnation, incarnation);
         let members = Members::from_records(&members);
-        file.state = ControlState { vote, members, members_index, term };
+        file.state = ControlState { vote, members, members_index, term: term.into() };
     }
 
     fn process(&mut self, host: u32, log: SimLog, file: ControlFile) -> Process {
