@@ -317,7 +317,17 @@ fn try_bad_files(end: End, count: usize) {
         refusals += 1;
         assert!(!said.contains("panicked"), "{said}");
         let left = Files::of(&history.node.site);
-        assert_eq!(left.differences(&files), [] as [&PathBuf; 0], "a refusal has changed files");
+        if left != files {
+            // A start finds damage in the segments only after it has written the hot ones out.
+            must_say(&said, &["rialto log repair"]);
+            let site = &history.node.site;
+            files.lay_out(site);
+            for log in [site.commands(), site.events()] {
+                write_out(&log, 0).unwrap();
+            }
+            let written_out = Files::of(site);
+            assert_eq!(left.differences(&written_out), [] as [&PathBuf; 0], "a refusal's changes");
+        }
         if said.contains("--new-incarnation") && !said.contains("--market") {
             must_say(&said, &["lose", "new session"]);
             assert_eq!(history.run(&["--new-incarnation"]), Ok(Outcome::NewSession));
