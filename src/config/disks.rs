@@ -71,9 +71,11 @@ impl Config {
         if are_volatile && is_durable {
             return Err(DiskError::Logs { directory: logs.clone() });
         }
-        // A host need not have the default directory.
+        // A reboot empties a tmpfs, and the start after it must need no operator. So the directory
+        // may be missing. A host need not have the default one at all.
         let hot = &self.logs().hot.directory;
-        if hot != HOT_DIRECTORY && !(hot.is_dir() && examine(hot, is_in_memory)?) {
+        let is_file = hot.exists() && !hot.is_dir();
+        if hot != HOT_DIRECTORY && (is_file || !examine(hot, is_in_memory)?) {
             return Err(DiskError::Hot { directory: hot.clone() });
         }
         Ok(are_volatile)

@@ -101,13 +101,21 @@ fn without_room_in_memory_the_node_trades_and_the_doctor_warns() {
 #[test]
 fn a_directory_for_hot_segments_that_is_not_in_memory_is_refused() {
     let site = site(Logs::OnDisk);
-    for wrong in [site.disk.to_path_buf(), "/dev/shm/missing/hot".into(), "/dev/null".into()] {
+    for wrong in [site.disk.to_path_buf(), site.disk.join("missing"), "/dev/null".into()] {
         site.configure(&format!("logs.hot_directory = '{}'", wrong.display()));
         must_say(
             &fails(&mut site.command()),
             &["logs.hot_directory", "not a directory on a tmpfs"],
         );
     }
+}
+
+#[test]
+fn a_node_starts_after_a_reboot_has_removed_its_directory_for_hot_segments() {
+    let site = site(Logs::OnDisk);
+    site.configure("logs.hot_directory = '/dev/shm/removed/by/a/reboot'");
+    let node = with_a_bid(site);
+    node.site.await_log("the hot segments lie beside the log instead");
 }
 
 #[test]
