@@ -184,7 +184,7 @@ pub enum StoreError {
     /// The hot segments of a node that did not stop in order are gone, or belong to another copy.
     #[error(
         "the log in {} may lack its last frames, because its node did not stop in order and its \
-         hot segments are gone: start the node, which restores them", path.display()
+         hot segments are gone: start the node first", path.display()
     )]
     HotLost {
         /// The log's directory.

@@ -1,8 +1,8 @@
 //! A node has crashed, and one of its files is missing, blank, older, foreign or damaged. The start
 //! then has every confirmed order, or refuses and changes nothing, or takes a new session id.
 //!
-//! No file can tell two states apart, so they are not tried: all files put back together, and a
-//! copy of the journal or of `positions` that was made after the last checkpoint.
+//! A start does not recognise these states, so they are not tried: all files put back together,
+//! and a copy of the journal or of `positions` that was made after the last checkpoint.
 
 use std::collections::BTreeMap;
 use std::fs::{self, Permissions};

@@ -27,7 +27,7 @@ fn retire(directory: &Path, kind: LogKind) {
     writer.retirement().below(Position(SEGMENT));
     while chain.end.0 < 2 * SEGMENT + 10_000 {
         // A start refuses events that are later than the last command.
-        let time = chain.time.after(Nanos(u64::from(kind == LogKind::Commands)));
+        let time = if kind == LogKind::Events { chain.time } else { chain.time.after(Nanos(1)) };
         let cause = Cause { index: chain.index + 1, term: chain.term, time };
         let header = chain.seal(FrameKind::Normal, cause, 64, &ticks);
         writer.append(&header, &ticks).unwrap();

@@ -108,7 +108,8 @@ fn a_start_after_a_kill_repairs_a_sector_from_the_hot_segment() {
     in_mount_namespace(|| {
         let mut node = Node::start_with(&setup());
         drop(Broker::with_a_bid(&node));
-        let (commands, mut flood) = (node.site.commands(), Flood::login(&node, 0));
+        let commands = node.site.commands();
+        let mut flood = Flood::login(&node, 0);
         while end_of(&commands) < SEGMENT_BYTES + 1_000 {
             flood.burst();
         }

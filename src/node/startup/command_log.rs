@@ -170,11 +170,11 @@ impl Recovery<'_> {
         if let Some(refused) = fault.take_if(|_| !self.accepts(finding)) {
             return Err(refused.into());
         }
+        info!(?finding, "examined the command log");
 
         // 2. Record a loss first, so that no later start can overlook it. Other hosts repair bad
         // segments, and a missing log is a loss by itself.
         let is_lost = !matches!(finding, Finding::BadSegments | Finding::LogMissing);
-        info!(?finding, "examined the command log");
         if fault.is_some() && is_lost {
             // A restore begins without a control file.
             if self.on_loss != OnLoss::Accept || finding != Finding::ControlMissing {
