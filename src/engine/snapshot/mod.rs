@@ -49,7 +49,8 @@ mod orders;
 
 use rialto_protocol::types::command::VenueLimits;
 use rialto_protocol::types::{
-    Date, Phase, PortId, PortKind, Rules, SnapshotError, SnapshotReader, SnapshotWriter, consistent,
+    Date, FrameChain, Phase, PortId, PortKind, Rules, STORED_NUMBER_LIMIT, STORED_TIME_LIMIT,
+    SnapshotError, SnapshotReader, SnapshotWriter, consistent,
 };
 use twox_hash::XxHash3_64;
 
@@ -217,7 +218,8 @@ impl Engine {
     /// The limits with which the log of a snapshot's venue begins.
     ///
     /// # Errors
-    /// [`SnapshotError`] if the bytes are no snapshot or have an unsupported format.
+    /// [`SnapshotError`] if the bytes are no snapshot, have an unsupported format, or state limits
+    /// that no venue can have.
     pub fn limits_of_snapshot(bytes: &[u8]) -> Result<VenueLimits, SnapshotError> {
         let mut input = SnapshotReader::new(bytes);
         let (capacity, event_segment_bytes) = read_venue(&mut input)?;
@@ -251,9 +253,10 @@ impl Engine {
                 name.ok_or(SnapshotError::Contradiction("invalid name of the time zone"))?;
         }
         consistent(
-            (1..u64::MAX / 2).contains(&self.next_command),
+            (1..STORED_NUMBER_LIMIT).contains(&self.next_command),
             "invalid sequence of the next command",
         )?;
+        consistent(self.now < STORED_TIME_LIMIT, "the log time is out of range")?;
         self.sequence = self.next_command - 1;
         self.samples = input.take::<Samples>()?;
         consistent(
@@ -358,7 +361,14 @@ fn read_venue(input: &mut SnapshotReader<'_>) -> Result<(Capacity, u64), Snapsho
         return Err(SnapshotError::Format(format));
     }
     input.set_format(format);
-    input.take()
+    let (capacity, segment_bytes): (Capacity, u64) = input.take()?;
+    // Once the log lacks its first command, an engine is made for these limits.
+    let is_possible = (1..=Capacity::ORDERS_MAX).contains(&capacity.orders)
+        && (1..=Capacity::PORTS_MAX).contains(&capacity.ports)
+        && ![capacity.balances, capacity.accounts, capacity.instruments.into()].contains(&0)
+        && FrameChain::empty(segment_bytes).is_possible();
+    consistent(is_possible, "a limit of the venue is out of range")?;
+    Ok((capacity, segment_bytes))
 }
 
 /// The hash of a snapshot's bytes.

@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use std::{env, fs};
 
 use proptest::prelude::*;
-use rialto_protocol::types::{Nanos, SnapshotError};
+use rialto_protocol::types::{Nanos, SnapshotError, SnapshotWriter};
 
 use super::fuzz::{corpus, is_applied, mutant, owners};
 use super::oracle::{line, steps};
@@ -282,4 +282,30 @@ fn snapshot_of_another_format_or_venue_is_refused_with_its_reason() {
     assert_eq!(other.unwrap_err(), SnapshotError::Limits);
     bytes[0] += 1;
     assert_eq!(read(&bytes, SMALL).unwrap_err(), SnapshotError::Format(SNAPSHOT_FORMAT + 1));
+}
+
+#[test]
+fn snapshot_with_limits_that_no_venue_can_have_is_refused() {
+    let read = |capacity: Capacity, segment_bytes: u64| {
+        let mut out = SnapshotWriter::default();
+        out.put(&(SNAPSHOT_FORMAT, capacity, segment_bytes));
+        Engine::limits_of_snapshot(&out.finish())
+    };
+    assert!(read(SMALL, SEGMENT_BYTES).is_ok());
+    for segment_bytes in [0, 64, u64::MAX] {
+        assert!(read(SMALL, segment_bytes).is_err(), "{segment_bytes}");
+    }
+    for number in [0, u32::MAX] {
+        assert!(read(Capacity { orders: number, ..SMALL }, SEGMENT_BYTES).is_err());
+        assert!(read(Capacity { ports: number, ..SMALL }, SEGMENT_BYTES).is_err());
+    }
+}
+
+#[test]
+fn snapshot_with_a_log_time_out_of_range_is_refused() {
+    let limits = SMALL.limits(SEGMENT_BYTES);
+    let mut engine = World::of(VERSION_MAX, SMALL).engine;
+    engine.now = Nanos::MAX;
+    let read = Engine::from_snapshot(&engine.snapshot(), &limits, super::world::SEED);
+    assert_eq!(read.unwrap_err(), SnapshotError::Contradiction("the log time is out of range"));
 }
