@@ -12,7 +12,8 @@ use std::os::unix::fs::{FileExt as _, OpenOptionsExt as _};
 use std::path::{Path, PathBuf};
 
 use rialto_event_store::checkpoint::FileId;
-use serde::{Deserialize, Serialize};
+use rialto_protocol::types::{STORED_NUMBER_LIMIT, stored};
+use serde::{Deserialize, Deserializer, Serialize};
 
 use crate::journal::OWNER_ONLY;
 use crate::session_state::QueuedReport;
@@ -38,8 +39,15 @@ pub(crate) struct Outbox {
 /// The batches in the file, between `head` and `tail`. Each begins with its length and checksum.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 struct Spilled {
+    #[serde(deserialize_with = "byte_range")]
     bytes: Range<u64>,
+    #[serde(deserialize_with = "stored::number")]
     entries: usize,
+}
+
+/// Reads a range of a file's bytes from a checkpoint.
+fn byte_range<'de, D: Deserializer<'de>>(input: D) -> Result<Range<u64>, D::Error> {
+    stored::checked(input, |it: &Range<u64>| it.start <= it.end && it.end < STORED_NUMBER_LIMIT)
 }
 
 /// An outbox in a checkpoint.
@@ -190,14 +198,19 @@ impl Outbox {
         let mut prefix = [[0; 4]; 2];
         file.read_exact_at(prefix.as_flattened_mut(), start)?;
         let [length, checksum] = prefix.map(u32::from_le_bytes);
-        let mut bytes = vec![0; length.min((end - start).try_into().unwrap_or(length)) as usize];
+        let damaged = || io::Error::other("it is damaged");
+        if PREFIX_BYTES as u64 + u64::from(length) > end - start {
+            return Err(damaged());
+        }
+        let mut bytes = vec![0; length as usize];
         file.read_exact_at(&mut bytes, start + PREFIX_BYTES as u64)?;
         if crc32c::crc32c(&bytes) != checksum {
-            return Err(io::Error::other("it is damaged"));
+            return Err(damaged());
         }
         let entries: Vec<QueuedReport> = postcard::from_bytes(&bytes).map_err(io::Error::other)?;
+        self.spilled.entries =
+            self.spilled.entries.checked_sub(entries.len()).ok_or_else(damaged)?;
         self.spilled.bytes.start += (PREFIX_BYTES + bytes.len()) as u64;
-        self.spilled.entries -= entries.len();
         if start < self.inherited {
             // The requests of an earlier process are gone.
             self.head.extend(entries.into_iter().filter_map(QueuedReport::without_request));
@@ -302,5 +315,29 @@ mod tests {
         (0..2).for_each(|_| drop(heir.save(&VecDeque::new())));
         (1..5_000).for_each(|event| heir.push(entry(event)));
         assert!(!heir.empty_copy().reopen(&saved));
+    }
+
+    #[test]
+    fn a_batch_that_exceeds_the_stored_counts_is_damaged() {
+        let directory = TempDir::new().unwrap();
+        for (lacking_bytes, lacking_entries) in [(1, 0), (0, 1)] {
+            let mut outbox = Outbox::spilling(directory.path().join("ALFA.waiting"));
+            (1..).take(HEAD_MAX + BATCH_ENTRIES).for_each(|event| outbox.push(entry(event)));
+            outbox.spilled.bytes.end -= lacking_bytes;
+            outbox.spilled.entries -= lacking_entries;
+            assert_eq!(outbox.fetch().unwrap_err().to_string(), "it is damaged");
+        }
+    }
+
+    #[test]
+    fn a_checkpoint_with_an_impossible_part_of_the_file_is_refused() {
+        let is_read = |start, end, entries| {
+            let bytes = postcard::to_vec(&Spilled { bytes: start..end, entries }).unwrap();
+            postcard::from_bytes::<Spilled>(&bytes).is_ok()
+        };
+        assert!(is_read(8, 99, 1));
+        assert!(!is_read(99, 8, 1));
+        assert!(!is_read(8, u64::MAX, 1));
+        assert!(!is_read(8, 99, usize::MAX));
     }
 }
