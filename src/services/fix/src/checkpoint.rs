@@ -67,6 +67,10 @@ pub(crate) fn resume(
     let file = Checkpoint::new(directory.join("checkpoint"), format!("{settings:?}"));
     let last_day = tail.events().days_back().next().map(|(frame, _)| frame.first_sequence);
     let objection = |contents: &Contents<SavedState>| {
+        let count = sessions.len();
+        if contents.sessions.len() != count || !contents.state.fits_sessions(count) {
+            return Some("it is damaged: it names other sessions than its settings".to_owned());
+        }
         // The kind of its port decides which role serves a session.
         contents.state.tell_port_kinds(sessions);
         let lacking = sessions.iter().find(|it| !can_restore(it, contents, role, last_day))?;

@@ -77,6 +77,13 @@ impl SavedState {
         }
     }
 
+    /// Whether every session that the state names is among the first `count`.
+    pub(crate) fn fits_sessions(&self, count: usize) -> bool {
+        let ReferenceData { ports, definitions, order_entry, .. } = &self.reference;
+        let of_ports = ports.keys().chain(definitions.keys()).chain(order_entry.values());
+        of_ports.chain(&self.attendance.lacking).all(|index| *index < count)
+    }
+
     /// Tells the sessions whether their ports are for order entry or for drop copies.
     pub(crate) fn tell_port_kinds(&self, sessions: &[Arc<Session>]) {
         for (index, Raw(port)) in &self.reference.definitions {
@@ -142,5 +149,21 @@ impl LogState {
     /// The `ExecID` and `TransactTime` of a report of the current event.
     pub(super) fn stamp(&self) -> Stamp {
         Stamp { exec_id: ExecId::Event(self.event_id(self.sequence)), time: self.time }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_state_that_names_an_unknown_session_does_not_fit() {
+        let directory = tempfile::tempdir().unwrap();
+        let mut state = SavedState::new(directory.path().to_owned());
+        state.reference.order_entry.insert(PortId(1), 1);
+        assert!(state.fits_sessions(2));
+        assert!(!state.fits_sessions(1));
+        state.attendance.lacking.insert(usize::MAX);
+        assert!(!state.fits_sessions(2));
     }
 }

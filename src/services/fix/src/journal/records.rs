@@ -98,6 +98,16 @@ struct SavedIndex<'a> {
     entries: Cow<'a, [IndexEntry]>,
 }
 
+impl SavedIndex<'_> {
+    /// Whether a journal of `size` bytes can have this index.
+    fn is_possible(&self, size: u64) -> bool {
+        self.end <= size
+            && self.day.first < STORED_NUMBER_LIMIT
+            && self.entries.is_sorted_by_key(|entry| entry.start)
+            && self.entries.last().is_none_or(|last| last.start <= self.end)
+    }
+}
+
 /// Bounds the scan for a message. An index entry takes 16 bytes of memory.
 const INDEX_STRIDE_BYTES: u64 = 16 * 1_024;
 /// At this size the older half of the index is thinned out.
@@ -149,7 +159,7 @@ impl Records {
         recovered.numbers.next = 1;
         let size = self.file.metadata()?.len();
         let saved = self.index_file().read::<SavedIndex<'_>>();
-        let saved = saved.filter(|saved| saved.end <= size).unwrap_or_default();
+        let saved = saved.filter(|saved| saved.is_possible(size)).unwrap_or_default();
         self.indexed = saved.end;
         recovered.day = saved.day;
         let mut index = saved.entries.into_owned();
@@ -512,5 +522,27 @@ impl Record<'_> {
 
     fn message(&self) -> &[u8] {
         &self.bytes[HEADER_BYTES + usize::from(self.bytes[1])..]
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_index_with_an_offset_beyond_its_journal_is_not_used() {
+        let directory = tempfile::tempdir().unwrap();
+        let path = directory.path().join("ALFA.journal");
+        let (mut records, _) = Records::open(&path).unwrap();
+        records.add_message("0", b"first", Numbers { next: 2, ..Numbers::default() });
+        records.commit().unwrap();
+        let end = records.end;
+        for starts in [[0, u64::MAX], [u64::MAX, 0]] {
+            let entries = starts.map(|start| IndexEntry { number: 1, start });
+            let entries = Cow::Borrowed(&entries[..]);
+            records.index_file().write(&SavedIndex { end, day: Day::default(), entries });
+            assert_eq!(records.load().unwrap().numbers.next, 2);
+            assert_eq!(records.index, [IndexEntry { number: 1, start: 0 }]);
+        }
     }
 }
