@@ -10,9 +10,11 @@ use std::ops::Range;
 use std::path::{Path, PathBuf};
 
 use rialto_event_store::Reader;
-use rialto_protocol::types::{InstrumentId, Nanos, Position, SessionId, Symbol, chain_hash};
+use rialto_protocol::types::{
+    InstrumentId, Nanos, Position, SessionId, Symbol, chain_hash, stored,
+};
 use rialto_runtime::sys::file::{DirectoryLock, create_directory, is_full, sync_directory};
-use serde::{Deserialize, Serialize};
+use serde::{Deserialize, Deserializer, Serialize};
 use tracing::warn;
 use zerocopy::{FromBytes, FromZeros as _, Immutable, IntoBytes, KnownLayout};
 
@@ -121,6 +123,12 @@ impl DayMark {
             && self.ended.is_possible()
             && self.directory as usize + entries <= self.pages as usize
     }
+}
+
+/// Reads the days of a checkpoint, whose marks get the same checks as those in the files.
+pub(super) fn saved_days<'de, D: Deserializer<'de>>(input: D) -> Result<Vec<PastDay>, D::Error> {
+    let is_possible = |day: &PastDay| day.mark.is_possible() && day.mark.pages == day.pages.count();
+    stored::checked(input, |days: &Vec<PastDay>| days.iter().all(is_possible))
 }
 
 impl History {
@@ -410,4 +418,29 @@ fn is_of(mark: &DayMark, events: &mut Reader) -> bool {
     frame.is_ok_and(|frame| {
         frame.header.start == mark.ended && chain_hash(frame.header, frame.payload) == mark.hash
     })
+}
+
+#[cfg(test)]
+mod tests {
+    use rialto_event_store::checkpoint::Checkpoint;
+
+    use super::*;
+
+    #[derive(Deserialize)]
+    struct Days(#[serde(deserialize_with = "saved_days")] Vec<PastDay>);
+
+    #[test]
+    fn a_checkpoint_with_a_directory_beyond_its_file_is_not_used() {
+        let folder = tempfile::tempdir().unwrap();
+        let checkpoint = Checkpoint::new(folder.path().join("checkpoint"), String::new());
+        let days_read = |directory, pages| {
+            let mark = DayMark { directory, pages, ..DayMark::new_zeroed() };
+            let pages = Pages::in_file(&folder.path().join("day.candles")).unwrap();
+            checkpoint.write(&vec![PastDay { mark, pages }]);
+            checkpoint.read::<Days>().map(|days| days.0.len())
+        };
+        assert_eq!(days_read(1, 1), Some(1));
+        assert_eq!(days_read(u32::MAX, 1), None);
+        assert_eq!(days_read(u32::MAX, u32::MAX), None);
+    }
 }

@@ -140,7 +140,7 @@ struct Held {
 /// The state that [`Trades::saved`] gives to a checkpoint.
 #[derive(Deserialize)]
 pub(super) struct Saved(
-    Vec<PastDay>,
+    #[serde(deserialize_with = "history::saved_days")] Vec<PastDay>,
     Option<OpenDay>,
     Vec<Traded>,
     HashMap<MatchNumber, Option<Price>>,
