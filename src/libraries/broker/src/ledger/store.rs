@@ -12,7 +12,7 @@ use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use fastbloom::BloomFilter;
 use foldhash::quality::RandomState;
 use parking_lot::{Mutex, MutexGuard};
-use rialto_protocol::types::{AccountId, InstrumentId, Nanos, OrderRef};
+use rialto_protocol::types::{AccountId, InstrumentId, Nanos, OrderRef, STORED_NUMBER_LIMIT};
 use rusqlite::{Connection, OpenFlags, Params};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize, Serializer};
@@ -34,12 +34,21 @@ const TURN_ROWS: usize = 32;
 const FILTER_BITS: usize = if cfg!(test) { 64 } else { 64 << 20 };
 const FILTER_HASHES: u32 = 3;
 
+/// No order reaches these, and below them a further bust or correction cannot overflow.
+const BUSTED_LIMIT: u32 = 1 << 31;
+const VALUE_LIMIT: u128 = 1 << 127;
+
 /// A row of one of the tables.
 pub(super) trait Row: Serialize + DeserializeOwned {
     const TABLE: &str;
 
     /// The place of its event in the log.
     fn stamp(&self) -> Stamp;
+
+    /// Whether events can have led to its amounts, on which later arithmetic relies.
+    fn is_possible(&self) -> bool {
+        true
+    }
 }
 
 impl Row for Entry {
@@ -47,6 +56,16 @@ impl Row for Entry {
 
     fn stamp(&self) -> Stamp {
         Stamp { sequence: self.order.reference.0, time: self.order.time }
+    }
+
+    fn is_possible(&self) -> bool {
+        let order = &self.order;
+        // The busts of replaced orders are a part of each of these quantities.
+        let totals = [order.asked_quantity, order.quantity, order.busted];
+        totals.iter().all(|total| *total >= self.details.busted_before)
+            && order.executed.checked_add(order.leaves).is_some()
+            && order.busted < BUSTED_LIMIT
+            && order.value < VALUE_LIMIT
     }
 }
 
@@ -123,6 +142,15 @@ impl Drop for Store {
 
 fn integer(sequence: u64) -> i64 {
     sequence.try_into().unwrap_or(i64::MAX)
+}
+
+/// Parses the value of the row with this sequence. The file has no checksums.
+pub(super) fn parse<T: Row>(sequence: i64, value: &[u8]) -> Result<T, String> {
+    let row: T = postcard::from_bytes(value).map_err(|error| error.to_string())?;
+    let own = row.stamp().sequence;
+    // A bisection would never end at a row that names an earlier sequence than its key.
+    let is_sound = own < STORED_NUMBER_LIMIT && integer(own) == sequence && row.is_possible();
+    if is_sound { Ok(row) } else { Err(format!("a number in row {sequence} is out of range")) }
 }
 
 fn id_key(ScopedId { owner, id }: ScopedId) -> String {
@@ -289,10 +317,10 @@ impl Store {
 
     fn read<T: Row>(&self, condition: &str, values: impl Params, limit: usize) -> Vec<T> {
         let database = self.database.lock();
-        let query = format!("SELECT value FROM {} WHERE {condition}", T::TABLE);
+        let query = format!("SELECT sequence, value FROM {} WHERE {condition}", T::TABLE);
         let mut query = self.or_exit(database.prepare_cached(&query));
         let rows =
-            query.query_map(values, |row| Ok(postcard::from_bytes(row.get_ref(0)?.as_blob()?)));
+            query.query_map(values, |row| Ok(parse::<T>(row.get(0)?, row.get_ref(1)?.as_blob()?)));
         self.or_exit(rows).take(limit).map(|row| self.or_exit(self.or_exit(row))).collect()
     }
 

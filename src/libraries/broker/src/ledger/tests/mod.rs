@@ -464,3 +464,21 @@ fn orders_that_cannot_be_spilled_stay_in_memory_until_they_can() {
     assert_eq!(ledger.find(order).unwrap().order.executed, 10);
     assert_eq!(ledger.last_fills(OWN, 9).len(), 1);
 }
+
+#[test]
+fn a_stored_order_with_an_impossible_number_is_damaged() {
+    let mut fixture = Fixture::begin();
+    let order = fixture.buy(1);
+    let is_read = |forge: fn(&mut Entry)| {
+        let mut entry = Entry::clone(&fixture.ledger.orders[&order]);
+        forge(&mut entry);
+        store::parse::<Entry>(order.0.cast_signed(), &postcard::to_vec(&entry).unwrap()).is_ok()
+    };
+    assert!(is_read(|_| ()));
+    assert!(!is_read(|entry| entry.order.reference = OrderRef(0)));
+    assert!(!is_read(|entry| entry.order.reference = OrderRef(u64::MAX)));
+    assert!(!is_read(|entry| entry.order.executed = u32::MAX));
+    assert!(!is_read(|entry| entry.order.busted = u32::MAX));
+    assert!(!is_read(|entry| entry.order.value = u128::MAX));
+    assert!(!is_read(|entry| entry.details.busted_before = 1));
+}
