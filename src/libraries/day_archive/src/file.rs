@@ -12,7 +12,7 @@ use parquet::basic::{Compression, Encoding, ZstdLevel};
 use parquet::column::reader::get_typed_column_reader;
 use parquet::data_type::{ByteArrayType, Int64Type};
 use parquet::errors::ParquetError;
-use parquet::file::metadata::KeyValue;
+use parquet::file::metadata::{ColumnChunkMetaData, KeyValue, RowGroupMetaData};
 use parquet::file::properties::{EnabledStatistics, WriterProperties, WriterPropertiesPtr};
 use parquet::file::reader::{FileReader, RowGroupReader, SerializedFileReader};
 use parquet::file::writer::SerializedFileWriter;
@@ -255,6 +255,10 @@ pub(crate) fn read<R: Row>(
     if reader.metadata().file_metadata().schema() != schema(R::TABLE, R::COLUMNS).as_ref() {
         return differs("its columns are not those of the table");
     }
+    let mut chunks = reader.metadata().row_groups().iter().flat_map(RowGroupMetaData::columns);
+    if !chunks.all(|chunk| is_within(chunk, expected.bytes)) {
+        return differs("its footer names bytes outside the file");
+    }
     let mut content = ValueHash::new(format);
     let mut rows = 0;
     let mut columns: Vec<_> = R::COLUMNS.iter().map(|column| Values::new(column.kind)).collect();
@@ -278,6 +282,14 @@ pub(crate) fn read<R: Row>(
         return differs("its values differ from those that were written");
     }
     Ok(())
+}
+
+/// Whether the offsets and the size of a column's chunk suit a file of `bytes`. The Parquet library
+/// panics at a negative one.
+fn is_within(chunk: &ColumnChunkMetaData, bytes: u64) -> bool {
+    let dictionary = chunk.dictionary_page_offset().unwrap_or(0);
+    let numbers = [dictionary, chunk.data_page_offset(), chunk.compressed_size()];
+    numbers.into_iter().all(|number| u64::try_from(number).is_ok_and(|number| number <= bytes))
 }
 
 /// Compares size and hash of a file with its entry in the manifest.
@@ -379,6 +391,32 @@ fn hash_of(path: &Path) -> io::Result<(u64, String)> {
                 hash.update(&buffer[..read]);
                 bytes += read as u64;
             }
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use parquet::schema::types::SchemaDescriptor;
+
+    use super::*;
+    use crate::rows::TradeRow;
+
+    #[test]
+    fn a_chunk_with_a_negative_or_huge_number_is_outside_its_file() {
+        let table = SchemaDescriptor::new(schema(TradeRow::TABLE, TradeRow::COLUMNS));
+        let is_accepted = |dictionary, data, size| {
+            let chunk = ColumnChunkMetaData::builder(table.column(0))
+                .set_dictionary_page_offset(dictionary)
+                .set_data_page_offset(data)
+                .set_total_compressed_size(size);
+            is_within(&chunk.build().unwrap(), 100)
+        };
+        assert!(is_accepted(Some(4), 20, 50));
+        for number in [-1, i64::MAX] {
+            assert!(!is_accepted(Some(number), 20, 50));
+            assert!(!is_accepted(None, number, 50));
+            assert!(!is_accepted(None, 20, number));
         }
     }
 }
