@@ -4,6 +4,7 @@
 use rialto_protocol::types::Date;
 
 use crate::ReportError;
+use crate::cell::Row as _;
 use crate::question::{Filter, Span};
 use crate::rows::{CoverageRow, DayRow};
 use crate::store::Store;
@@ -43,9 +44,15 @@ pub(crate) struct Days {
 
 impl Days {
     pub(crate) fn read(store: &mut Store) -> Result<Self, ReportError> {
-        let CoverageRow { first_day: first, closed_day: closed, .. } =
-            store.rows("")?.pop().unwrap_or_default();
-        Ok(Self { rows: store.rows("ORDER BY day")?, first, closed })
+        let coverage = store.rows::<CoverageRow>("")?.pop().unwrap_or_default();
+        if !coverage.is_possible() {
+            return Err(store.damaged(CoverageRow::TABLE)());
+        }
+        let rows = store.rows::<DayRow>("ORDER BY day")?;
+        if !rows.iter().all(DayRow::is_possible) {
+            return Err(store.damaged(DayRow::TABLE)());
+        }
+        Ok(Self { rows, first: coverage.first_day, closed: coverage.closed_day })
     }
 
     /// As [`Days::read`], for a report. It fails if a load has ended before the filter's dates.
@@ -123,5 +130,31 @@ impl Days {
         let all = self.all().filter(Day::has_ended).map(|day| day.span()).chain([present]);
         let within = all.filter(|day| (span.days.0..=span.days.1).contains(&day.days.0));
         within.map(|day| Span { days: (day.days.0, day.days.1.min(span.days.1)), ..day }).collect()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::Location;
+    use crate::question::Statement;
+
+    #[test]
+    fn a_number_of_a_day_out_of_range_is_an_error_that_names_its_table() {
+        let (least, most) = (i64::MIN + 1, i64::MAX);
+        let columns = DayRow::COLUMNS.join(", ");
+        let day = |values: String| format!("INSERT INTO days ({columns}) VALUES ({values})");
+        for (table, change) in [
+            ("coverage", format!("UPDATE coverage SET first_day = {least}")),
+            ("coverage", format!("UPDATE coverage SET closed_day = {most}")),
+            ("days", day(format!("{most}, 20261123, 'A', 1, 1, 1, 2, 2, 2"))),
+            ("days", day("1, 20261123, 'A', 1, 1, 1, -1, 2, 2".to_owned())),
+        ] {
+            let mut store = Store::open(&Location::File(":memory:".into())).unwrap();
+            Days::read(&mut store).unwrap();
+            store.execute(&Statement::new(change, [])).unwrap();
+            let error = Days::read(&mut store).unwrap_err().to_string();
+            assert!(error.contains(&format!("its table {table} ")), "{error}");
+        }
     }
 }

@@ -3,7 +3,7 @@
 use rialto_event_store::WalkStart;
 use rialto_protocol::types::{
     AccountId, CurrencyId, FirmId, InstrumentId, MatchNumber, Nanos, OrderRef, PortId, Position,
-    Price, Quantity, UserRefNum,
+    Price, Quantity, STORED_NUMBER_LIMIT, UserRefNum,
 };
 
 use crate::cell::{Cell, Cells, Letter, Row, Word, rows};
@@ -459,6 +459,23 @@ rows! {
         time: Nanos,
         day: u64,
         fee_account: AccountId,
+    }
+}
+
+impl DayRow {
+    /// Whether a log can have such a day, so that the next day and event have numbers too.
+    pub(crate) fn is_possible(&self) -> bool {
+        let numbers = [self.day, self.start_sequence, self.end_sequence, self.end_command];
+        numbers.iter().all(|number| *number < STORED_NUMBER_LIMIT)
+    }
+}
+
+impl CoverageRow {
+    /// As [`DayRow::is_possible`].
+    pub(crate) fn is_possible(&self) -> bool {
+        [self.first_day, self.closed_day]
+            .iter()
+            .all(|day| day.cast_unsigned() < STORED_NUMBER_LIMIT)
     }
 }
 
