@@ -5,7 +5,7 @@
 
 use std::collections::BTreeMap;
 
-use super::lots::{Gain, Lots};
+use super::lots::{Gain, Lots, can_add};
 use crate::ReportError;
 use crate::answer::Record;
 use crate::question::Statement;
@@ -70,6 +70,9 @@ impl Holdings {
                 stored: ["shares", "priced", "cost"].map(|column| row.integer(column)),
                 ..Holding::default()
             };
+            if !holding.stored.iter().all(|total| can_add([*total])) {
+                return Err(damaged());
+            }
             self.held.insert(row.integer("instrument"), holding);
             Ok(())
         };

@@ -4,6 +4,8 @@
 use std::collections::VecDeque;
 use std::mem;
 
+use rialto_protocol::types::STORED_NUMBER_LIMIT;
+
 /// The open lots of one account and instrument.
 #[derive(Debug, Default)]
 pub(crate) struct Lots {
@@ -42,7 +44,11 @@ impl Lots {
     pub(crate) fn parse(text: &str) -> Option<Self> {
         let lots: Vec<(i64, i64, Option<i64>)> = serde_json::from_str(text).ok()?;
         let lot = |(time, shares, cash)| (shares != 0).then_some(Lot { time, shares, cash });
-        Some(Self { open: lots.into_iter().map(lot).collect::<Option<_>>()? })
+        let lots = Self { open: lots.into_iter().map(lot).collect::<Option<_>>()? };
+        let is_possible = lots.open.iter().all(|lot| lot.shares.signum() == lots.side())
+            && can_add(lots.open.iter().map(|lot| lot.shares))
+            && can_add(lots.open.iter().filter_map(|lot| lot.cash));
+        is_possible.then_some(lots)
     }
 
     /// 1 for a long position, -1 for a short one, 0 for none.
@@ -173,6 +179,12 @@ impl Lot {
     }
 }
 
+/// Whether stored amounts are so small that their sum leaves room for later trades.
+pub(crate) fn can_add(amounts: impl IntoIterator<Item = i64>) -> bool {
+    let sizes = amounts.into_iter().map(i64::unsigned_abs);
+    sizes.fold(0, u64::saturating_add) < STORED_NUMBER_LIMIT
+}
+
 /// The part of `cash` that belongs to `some` of `all` shares. `some` has at most 63 bits.
 fn part(cash: i64, some: i128, all: i128) -> i64 {
     i64::try_from(i128::from(cash) * some / all).expect("a part of a number that fits")
@@ -212,6 +224,16 @@ mod tests {
         assert_eq!(gains, [(1, 3, 100, Some(1_000), 1_200), (2, 3, 20, Some(240), 240)]);
         // The last part of a lot has the remainder of its cost.
         assert_eq!(trade(&mut lots, 4, -30, 301), [(2, 4, 30, Some(360), 301)]);
+    }
+
+    #[test]
+    fn stored_lots_with_impossible_amounts_are_refused() {
+        assert!(Lots::parse("[[1,-5,50],[2,-7,null]]").is_some());
+        assert!(Lots::parse("[[1,5,50],[2,-7,70]]").is_none());
+        for amount in [i64::MIN, i64::MAX] {
+            assert!(Lots::parse(&format!("[[1,{amount},50]]")).is_none());
+            assert!(Lots::parse(&format!("[[1,5,{amount}]]")).is_none());
+        }
     }
 
     #[test]
