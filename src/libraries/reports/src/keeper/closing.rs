@@ -15,6 +15,7 @@ use crate::ReportError;
 use crate::answer::Value;
 use crate::batch::Batch;
 use crate::cell::Row;
+use crate::reports::lots::{Lots, can_add};
 use crate::rows::{CoverageRow, DayRow, LastPriceRow, LotsRow, OmittedFirmRow, SymbolRow};
 use crate::store::{Store, select};
 
@@ -71,11 +72,20 @@ fn parse(lines: impl BufRead) -> io::Result<Batch> {
         let cells: Vec<Json> = serde_json::from_str(&line?)?;
         add(&mut batch, &cells).ok_or_else(|| io::Error::other("a row is unknown"))?;
     }
+    if !batch.days.values().all(DayRow::is_possible) || !batch.lots.iter().all(are_possible) {
+        return Err(io::Error::other("a number is out of range"));
+    }
     let last = batch.days.keys().next_back().ok_or(io::ErrorKind::UnexpectedEof)?;
     let closed_day = last.cast_signed();
     let first_day = closed_day.saturating_add(1);
     batch.coverage = Some(CoverageRow { id: 1, first_day, closed_day, loaded_event: 0 });
     Ok(batch)
+}
+
+/// Whether reports would accept these lots. A database must not begin with any others.
+fn are_possible(lots: &LotsRow) -> bool {
+    [lots.shares, lots.priced, lots.cost].iter().all(|total| can_add([*total]))
+        && [&lots.oldest, &lots.newest].iter().all(|text| Lots::parse(text).is_some())
 }
 
 fn add(batch: &mut Batch, cells: &[Json]) -> Option<()> {
@@ -113,5 +123,16 @@ mod tests {
         rialto_site::corpus::replay(corpus.as_ref(), target, 10_000);
         let whole = parse(&include_bytes!("../../tests/corpus/closing/two_days")[..]).unwrap();
         assert_eq!((whole.coverage.unwrap().first_day, whole.lots.len()), (3, 2));
+    }
+
+    #[test]
+    fn a_number_out_of_range_is_damage() {
+        let whole = include_str!("../../tests/corpus/closing/two_days");
+        // The last event of a day, the cost of an account's lots, and the shares of one lot.
+        for number in [",1490,", ",25000000,", ",900,"] {
+            let forged = whole.replace(number, &format!(",{},", i64::MAX));
+            let error = parse(forged.as_bytes()).err().unwrap();
+            assert_eq!(error.to_string(), "a number is out of range");
+        }
     }
 }

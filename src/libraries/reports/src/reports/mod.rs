@@ -4,7 +4,7 @@ mod completeness;
 mod gains;
 mod holdings;
 mod life;
-mod lots;
+pub(crate) mod lots;
 mod past;
 mod statement;
 mod supervision;
