@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
 use rialto_protocol::types::AccountStatus;
-use rusqlite::{Connection, OptionalExtension as _};
+use rusqlite::{Connection, OptionalExtension as _, Row};
 
 use crate::action::Action;
 use crate::case::{Case, Event, Proposal, apply_row};
@@ -246,8 +246,7 @@ impl AuditLog {
     /// The highest request number that was sent.
     pub(crate) fn last_request(&self) -> Result<u64, DeskError> {
         let sql = "SELECT COALESCE(MAX(request), 0) FROM audit WHERE request <> 0";
-        let last = self.connection.query_row(sql, [], |row| row.get::<_, i64>(0));
-        last.map(i64::cast_unsigned).map_err(self.failed())
+        self.connection.query_row(sql, [], unsigned).map_err(self.failed())
     }
 
     /// The actions that were approved and are not done, oldest first.
@@ -370,8 +369,8 @@ impl AuditLog {
     pub(crate) fn numbers(&self, sql: &str) -> Result<Vec<u64>, DeskError> {
         let query = || {
             let mut statement = self.connection.prepare(sql)?;
-            let numbers = statement.query_map([], |row| row.get::<_, i64>(0))?;
-            numbers.map(|number| number.map(i64::cast_unsigned)).collect::<Result<Vec<_>, _>>()
+            let numbers = statement.query_map([], unsigned)?;
+            numbers.collect::<Result<Vec<_>, _>>()
         };
         query().map_err(self.failed())
     }
@@ -397,6 +396,13 @@ impl AuditLog {
         let case = case.map(|case| Case { rows: count, ..case });
         case.ok_or_else(|| DeskError::Unknown(format!("there is no action {number}")))
     }
+}
+
+/// The first column, which is the number of an action, a request or an event. A negative one is
+/// damage, and any other has a successor.
+fn unsigned(row: &Row<'_>) -> Result<u64, rusqlite::Error> {
+    let number: i64 = row.get(0)?;
+    u64::try_from(number).map_err(|_| rusqlite::Error::IntegralValueOutOfRange(0, number))
 }
 
 /// Locks the database's file against a second desk. A missing file is created.
@@ -445,5 +451,13 @@ mod tests {
         let _first = lock_database(&path).unwrap();
         let error = lock_database(&path).unwrap_err().to_string();
         assert!(error.contains("another desk uses this database"), "{error}");
+    }
+
+    #[test]
+    fn a_negative_number_is_damage() {
+        let connection = Connection::open_in_memory().unwrap();
+        assert_eq!(connection.query_row("SELECT 7", [], unsigned).unwrap(), 7);
+        let error = connection.query_row("SELECT -1", [], unsigned).unwrap_err().to_string();
+        assert!(error.contains("out of range"), "{error}");
     }
 }

@@ -1,7 +1,7 @@
 //! The desk's rows in the registry.
 
 use rialto_control_plane::registry::{Expect, RegistryError, Table, Write};
-use rialto_protocol::types::TRANSFERS_BLOCKED;
+use rialto_protocol::types::{TRANSFERS_BLOCKED, stored};
 use rialto_reports::OpenKey;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
@@ -26,6 +26,7 @@ struct Audit {
     /// No note is before this event.
     begins: u64,
     /// The highest number of an action.
+    #[serde(deserialize_with = "stored::number")]
     last_action: u64,
 }
 
