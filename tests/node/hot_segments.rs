@@ -11,7 +11,7 @@ use rialto_site::{
 use crate::failed_sync::give_bad_disk_for;
 use crate::health::doctor_command;
 use crate::recovery::control_of;
-use crate::replay::Replay;
+use crate::replay::{Replay, read_log};
 use crate::retention::Flood;
 use crate::snapshots::snapshots_of;
 
@@ -69,6 +69,29 @@ fn losing_the_hot_segments_of_a_killed_node_counts_as_a_power_cut() {
         }
         node.stop_in_order();
         assert_eq!(control_of(&node).session == session, logs == Logs::OnDisk);
+        Replay::equal_to_event_log(&node.site);
+    }
+}
+
+#[test]
+fn an_earlier_copy_of_the_positions_file_loses_no_order_of_a_killed_node() {
+    for logs in [Logs::BehindOnDisk, Logs::OnDisk] {
+        let mut node = with_a_bid(site(logs));
+        let commands = node.site.commands();
+        let earlier = fs::read(commands.join("positions")).unwrap();
+        Flood::login(&node, 0).burst();
+        node.kill9();
+        let session = control_of(&node).session;
+        let confirmed = read_log(&commands).0;
+        fs::write(commands.join("positions"), earlier).unwrap();
+        // The event log would tell of the orders, too.
+        fs::remove_dir_all(&hot_directories(&node.site)[1]).unwrap();
+
+        node.start_again();
+        node.stop_in_order();
+        let is_whole = read_log(&commands).0.starts_with(&confirmed);
+        // If a checkpoint has passed the copy, the start takes it for a power cut.
+        assert!(is_whole || control_of(&node).session > session && logs == Logs::BehindOnDisk);
         Replay::equal_to_event_log(&node.site);
     }
 }

@@ -2,7 +2,7 @@
 //! then has every confirmed order, or refuses and changes nothing, or takes a new session id.
 //!
 //! A start does not recognise these states, so they are not tried: all files put back together,
-//! and a copy of the journal or of `positions` that was made after the last checkpoint.
+//! and a copy of the journal that was made after the last checkpoint.
 
 use std::collections::BTreeMap;
 use std::fs::{self, Permissions};

@@ -1,7 +1,7 @@
 //! Gives a log's files the frames that a killed process has left in hot segments.
 
 use std::fs::File;
-use std::io::{self, BufReader};
+use std::io::{self, BufReader, Seek as _, SeekFrom};
 use std::ops::Range;
 use std::os::unix::fs::FileExt as _;
 use std::path::Path;
@@ -13,7 +13,7 @@ use rialto_runtime::sys::sectors::{self, BLOCK_BYTES};
 
 use super::behind::{PIECE_BYTES, create_if_missing, to_usize};
 use crate::log::format_of;
-use crate::{FrameCheck, StoreError};
+use crate::{FrameCheck, LogKind, StoreError};
 
 /// Makes the files of the log in `directory` equal to its hot segments, durably, and removes those.
 /// The last `doubted_bytes` before the durable position are written even if the files seem to have
@@ -38,13 +38,14 @@ pub fn write_out(directory: &Path, doubted_bytes: u64) -> Result<(), StoreError>
     let memory = LogMemory::frozen(lock, segment_bytes);
     let Some(left) = memory.hot_left() else { return Ok(()) };
 
-    for number in left.start.0 / segment_bytes..left.end.0.div_ceil(segment_bytes) {
+    let end = end_of_frames(&memory, kind, left.appended);
+    for number in left.start.0 / segment_bytes..end.0.div_ceil(segment_bytes) {
         let start = number * segment_bytes;
         let offset = |at: u64| at.saturating_sub(start).min(segment_bytes);
         let path = segment_path(directory, number);
         create_if_missing(&memory, kind, number)?;
         let hot =
-            memory.open_file(number).map_err(StoreError::io("open the hot copy of", &path))?;
+            memory.open_left(number).map_err(StoreError::io("open the hot copy of", &path))?;
         let stored = File::options().read(true).write(true).open(&path);
         let stored = stored.map_err(StoreError::io("open", &path))?;
         file::allocate(&stored, segment_bytes)
@@ -53,16 +54,37 @@ pub fn write_out(directory: &Path, doubted_bytes: u64) -> Result<(), StoreError>
         // Only sound frames may replace durable ones.
         let durable = offset(left.durable.0);
         let mut check = FrameCheck::at(kind, segment_bytes, Position(start));
-        let is_sound = check.until(Position(start + durable), BufReader::new(&hot.file)).is_ok();
+        let is_sound = check.until(Position(start + durable), BufReader::new(&hot)).is_ok();
         let copy = SegmentCopy {
-            hot: &hot.file,
+            hot: &hot,
             stored: &stored,
-            offsets: if is_sound { 0 } else { durable }..offset(left.end.0),
+            offsets: if is_sound { 0 } else { durable }..offset(end.0),
             compared_below: offset(left.durable.0.saturating_sub(doubted_bytes)),
         };
         copy.write().map_err(StoreError::unsynced(&path))?;
     }
     memory.end_hot().map_err(StoreError::io("remove the hot segments of", directory))
+}
+
+/// The end of the sound frames that follow `appended` in hot segments. Confirmed ones follow it if
+/// an earlier copy of the positions file was put back.
+fn end_of_frames(memory: &LogMemory, kind: LogKind, appended: Position) -> Position {
+    let segment_bytes = memory.segment_bytes();
+    let mut end = appended;
+    loop {
+        let number = FrameCheck::at(kind, segment_bytes, end).next_start().0 / segment_bytes;
+        let start = Position(number * segment_bytes);
+        let from = end.max(start);
+        let mut check = FrameCheck::at(kind, segment_bytes, from);
+        let _stops_after_the_last_frame = memory.open_left(number).and_then(|mut file| {
+            file.seek(SeekFrom::Start(from.0 - start.0))?;
+            check.until(start.plus(segment_bytes), BufReader::new(file))
+        });
+        if check.end() == from {
+            return end;
+        }
+        end = check.end();
+    }
 }
 
 /// A part of a hot segment on its way to the segment's file.

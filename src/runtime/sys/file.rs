@@ -13,6 +13,8 @@ use std::os::unix::ffi::OsStrExt;
 use std::os::unix::fs::DirBuilderExt as _;
 use std::path::{Path, PathBuf};
 
+use rustix::fs::{SeekFrom, seek};
+use rustix::io::Errno;
 use tracing::warn;
 
 /// A lock on a directory: exclusive for the only writer, or shared while there is no writer.
@@ -178,6 +180,22 @@ pub(super) fn zero(file: &File, range: Range<u64>) -> io::Result<bool> {
     match io::Error::last_os_error() {
         error if status != 0 && error.raw_os_error() != Some(libc::EOPNOTSUPP) => Err(error),
         _ => Ok(status == 0),
+    }
+}
+
+/// The offset after the last byte of `file` that is not in a hole. Allocated storage counts as a
+/// hole until it is written or read. Moves the file's offset.
+///
+/// # Errors
+/// An error of the operating system.
+pub(super) fn data_end(file: &File) -> io::Result<u64> {
+    let mut end = 0;
+    loop {
+        match seek(file, SeekFrom::Data(end)) {
+            Ok(data) => end = seek(file, SeekFrom::Hole(data))?.max(data + 1),
+            Err(Errno::NXIO) => return Ok(end),
+            Err(error) => return Err(error.into()),
+        }
     }
 }
 

@@ -100,7 +100,7 @@ pub struct HotLeft {
     /// The files of the segments are durable up to here.
     pub durable: Position,
     /// The append position.
-    pub end: Position,
+    pub appended: Position,
 }
 
 impl LogMemory {
@@ -208,8 +208,18 @@ impl LogMemory {
         Some(HotLeft {
             start: Position(start * self.segment_bytes),
             durable: positions.durable()?,
-            end: Position(positions.load(APPEND_WORD).min(end * self.segment_bytes)),
+            appended: Position(positions.load(APPEND_WORD).min(end * self.segment_bytes)),
         })
+    }
+
+    /// Opens hot segment `number` that a dead writer has left, even if the positions file does not
+    /// name it: that file may be an earlier copy.
+    ///
+    /// # Errors
+    /// An error of the operating system; [`io::ErrorKind::NotFound`] if there is no such segment.
+    pub fn open_left(&self, number: u64) -> io::Result<File> {
+        let hot = self.positions().and_then(Positions::hot).ok_or(io::ErrorKind::NotFound)?;
+        self.open_hot(&hot, number)
     }
 
     /// Sends all readers to the files, which must have the whole log, and removes the hot segments.
@@ -437,6 +447,14 @@ impl Segment {
         // as long as `self`. They are initialised, as all bytes of a file, and do not change.
         let bytes = unsafe { std::slice::from_raw_parts(first, bytes) };
         Some(<[Line]>::ref_from_bytes(bytes).expect("whole lines, aligned as `offset` asserts"))
+    }
+
+    /// The position from which the file was never written, so that it reads as zeroes. A search for
+    /// other bytes saves loading those pages.
+    #[must_use]
+    pub fn written_end(&self) -> Position {
+        let end = file::data_end(&self.file).unwrap_or(self.map.len() as u64);
+        Position(self.start + end.next_multiple_of(BLOCK_BYTES))
     }
 
     /// Returns all lines of a frozen log's segment from position `at` on; none if the file ends
