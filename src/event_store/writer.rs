@@ -703,7 +703,7 @@ fn blank_after(
     let segment_bytes = log.memory.segment_bytes();
     // Unreadable sectors come first, because touching one through the mapping ends the process.
     let path = log.segment_path(segment.number());
-    for block in unreadable_blocks(segment, end) {
+    for block in unreadable_blocks(segment, &(end..Position(u64::MAX))) {
         let file = File::options().write(true).open(&path);
         file.and_then(|file| sectors::write_unreadable(&file, &[0], block.0 % segment_bytes))
             .map_err(StoreError::io("overwrite an unreadable sector of", &path))?;

@@ -21,7 +21,7 @@ use rialto_runtime::sys::sectors::{Cached, is_unreadable};
 use zerocopy::{FromBytes, transmute_ref};
 
 use crate::log::beginning::was_retired;
-use crate::log::loading::{next_block, readable_runs, unreadable_blocks};
+use crate::log::loading::{next_block, readable_runs, unreadable_blocks, written_from};
 use crate::log::segment::SegmentHeader;
 use crate::log::{Log, LogSegment, SegmentError, exists, extent, format_of, segment_numbers};
 use crate::reader::lock_to_read;
@@ -427,8 +427,9 @@ fn scan_after(log: &Log, chain: &FrameChain) -> Result<Remains, StoreError> {
         }
         expected = expected.max(number + 1);
         let first = chain.end.max(segment_start.plus(SEGMENT_HEADER_BYTES));
-        let unreadable = unreadable_blocks(&memory, first);
-        for (at, lines) in readable_runs(&memory, first, &unreadable) {
+        let written = written_from(&memory, first);
+        let unreadable = unreadable_blocks(&memory, &written);
+        for (at, lines) in readable_runs(&memory, &written, &unreadable) {
             after.add(at, lines, chain);
         }
         if !unreadable.is_empty() {
@@ -497,7 +498,9 @@ pub(crate) fn keep_after(log: &Log, end: Position) -> Result<PathBuf, StoreError
             let first = number * log.memory.segment_bytes() + SEGMENT_HEADER_BYTES;
             let from = end.max(Position(first));
             let memory = log.memory.segment(number)?;
-            for (mut at, lines) in readable_runs(&memory, from, &unreadable_blocks(&memory, from)) {
+            let written = written_from(&memory, from);
+            let unreadable = unreadable_blocks(&memory, &written);
+            for (mut at, lines) in readable_runs(&memory, &written, &unreadable) {
                 for run in lines.chunk_by(|a, b| is_blank(a) == is_blank(b)) {
                     if !is_blank(&run[0]) {
                         file.write_all_at(Line::bytes(run), at.0 - end.0)?;

@@ -272,9 +272,9 @@ impl DamagedLog<'_> {
             return Ok(*has_header);
         }
         // A conflicting frame may begin anywhere within the expected one.
-        let unreadable =
-            segment.memory.first_unreadable(start..start.plus(bytes + FRAME_BYTES_MAX));
-        let (_, found) = readable_runs(&segment.memory, start, unreadable.as_slice())[0];
+        let reach = start..start.plus(bytes + FRAME_BYTES_MAX);
+        let unreadable = segment.memory.first_unreadable(reach.clone());
+        let (_, found) = readable_runs(&segment.memory, &reach, unreadable.as_slice())[0];
         for line in 0..expected.len().min(found.len()) {
             let at = start.plus((line * LINE_BYTES) as u64);
             // Another sound frame at this place means that the copy is of another log. But

@@ -5,7 +5,9 @@
 use std::ops::Range;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 
-use rialto_protocol::types::{FRAME_HEADER_BYTES, FrameHeader, LINE_BYTES, Line, Position};
+use rialto_protocol::types::{
+    FRAME_BYTES_MAX, FRAME_HEADER_BYTES, FrameHeader, LINE_BYTES, Line, Position,
+};
 use rialto_runtime::sys::log_memory::Segment;
 use rialto_runtime::sys::sectors::BLOCK_BYTES;
 use zerocopy::FromBytes as _;
@@ -92,25 +94,31 @@ pub(crate) const fn next_block(at: Position) -> Position {
     Position((at.0 + 1).next_multiple_of(BLOCK_BYTES))
 }
 
-/// A position in each block of `segment` that the disk cannot read, from `from` on.
-pub(crate) fn unreadable_blocks(segment: &Segment, from: Position) -> Vec<Position> {
-    let first_from = |from| segment.first_unreadable(from..Position(u64::MAX));
-    std::iter::successors(first_from(from), |last| first_from(next_block(*last))).collect()
+/// The positions of `segment` from `from` on that may have bytes of a frame. A copy of the file may
+/// have a hole in place of the zeroes at a frame's end.
+pub(crate) fn written_from(segment: &Segment, from: Position) -> Range<Position> {
+    from..segment.written_end().plus(FRAME_BYTES_MAX)
 }
 
-/// The lines of a frozen log's segment from `from` on, around the `unreadable` blocks, which are
-/// those of [`unreadable_blocks`]. Each run of lines comes with its position.
+/// A position in each block of `range` that the disk cannot read.
+pub(crate) fn unreadable_blocks(segment: &Segment, range: &Range<Position>) -> Vec<Position> {
+    let first_from = |from| segment.first_unreadable(from..range.end);
+    std::iter::successors(first_from(range.start), |last| first_from(next_block(*last))).collect()
+}
+
+/// The lines of a frozen log's segment in `range`, around the `unreadable` blocks, which are those
+/// of [`unreadable_blocks`]. Each run of lines comes with its position.
 pub(crate) fn readable_runs<'a>(
     segment: &'a Segment,
-    mut from: Position,
+    range: &Range<Position>,
     unreadable: &[Position],
 ) -> Vec<(Position, &'a [Line])> {
-    let mut runs = Vec::new();
-    for &block in unreadable {
-        let count = usize::try_from(block.0.saturating_sub(from.0)).expect("64 bits") / LINE_BYTES;
-        runs.push((from, segment.lines(from, count).unwrap_or_default()));
-        from = next_block(block);
-    }
-    runs.push((from, segment.lines_from(from)));
-    runs
+    let starts = std::iter::once(range.start).chain(unreadable.iter().copied().map(next_block));
+    let ends = unreadable.iter().chain([&range.end]);
+    let run = |(start, end): (Position, &Position)| {
+        let count = usize::try_from(end.0.saturating_sub(start.0)).expect("64 bits") / LINE_BYTES;
+        let lines = segment.lines_from(start);
+        (start, &lines[..count.min(lines.len())])
+    };
+    starts.zip(ends).map(run).collect()
 }

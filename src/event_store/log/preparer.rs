@@ -61,7 +61,8 @@ pub(crate) enum Source {
 }
 
 impl Preparer {
-    /// Starts the thread for the segments after `current`, the first of which is prepared here.
+    /// Starts the thread for the segments after `current`. The first file is prepared here, so that
+    /// a full disk fails the start. A start does not wait for the pages of a second hot segment.
     pub(crate) fn start(log: &Arc<Log>, current: u64, source: Source) -> Result<Self, StoreError> {
         let (ready_sender, ready) = sync_channel(1);
         let (taken, taken_receiver) = sync_channel(1);
@@ -74,10 +75,16 @@ impl Preparer {
             taken: taken_receiver,
             ready_end: Arc::clone(&ready_end),
         };
-        let first = worker.prepare(Pace::AtOnce)?.expect("the limit allows three hot segments");
+        let file = match worker.source {
+            Source::Files { .. } => worker.prepare(Pace::AtOnce)?,
+            Source::Hot(_) => {
+                ready_end.store(worker.number * log.memory.segment_bytes(), Ordering::Relaxed);
+                None
+            }
+        };
         let thread = thread::Builder::new()
             .name("segments".to_owned())
-            .spawn(move || worker.run(first))
+            .spawn(move || worker.run(file))
             .map_err(StoreError::io("start a thread for", log.memory.directory()))?;
         Ok(Self {
             log: Arc::clone(log),
@@ -172,9 +179,11 @@ struct Worker {
 }
 
 impl Worker {
-    /// Offers `first` and then one segment after the other, until the [`Preparer`] is stopped.
-    fn run(&mut self, first: LogSegment) {
-        let mut next = Ok(first);
+    /// Offers one segment after the other, until the [`Preparer`] is stopped. The first may have
+    /// been `prepared` already.
+    fn run(&mut self, prepared: Option<LogSegment>) {
+        let first = prepared.map(Ok).or_else(|| self.prepare(Pace::AtOnce).transpose());
+        let mut next = first.expect("the limit allows three hot segments");
         while self.offer(next) && self.taken.recv().is_ok() {
             // Retiring comes before preparing, which then reuses the file of a retired segment.
             self.let_go_of_old_segments();
