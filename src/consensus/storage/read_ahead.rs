@@ -11,7 +11,8 @@ use rialto_event_store::{IndexedWriter, Reader, StoreError};
 use rialto_protocol::types::{FrameHeader, Line, Nanos, Position};
 use rialto_runtime::agent::Worker;
 
-/// This many of the last committed frames are taken to be in the page cache.
+/// This many of the last committed frames are taken to be in memory. They have 48 MiB at most, so
+/// with segments of the default size they are hot.
 const RECENT_FRAMES: u64 = 4_096;
 /// Frames of a chunk, which has 3 MiB at most. Chunk `n` begins at the index `n * CHUNK_FRAMES`.
 pub(crate) const CHUNK_FRAMES: u64 = 256;
@@ -70,6 +71,7 @@ impl ReadAhead {
                     std::thread::sleep(DAMAGE_PAUSE);
                 }
             }
+            log.release_segments();
         })?;
         Ok(Self {
             requests: RefCell::new(Requests { worker, pending: Vec::new() }),

@@ -88,7 +88,8 @@ impl Lookup {
 
     /// Reads at most `frames_max` new frames, and returns how many it read.
     pub(super) fn follow(&mut self, frames_max: usize) -> Result<usize, StoreError> {
-        let Self { newest, messages, index, day, answered, .. } = self;
+        let Self { newest, past, messages, index, day, answered } = self;
+        past.release_stale_segments();
         for count in 0..frames_max {
             let frame = match newest.next_frame() {
                 Ok(Some(frame)) => frame,

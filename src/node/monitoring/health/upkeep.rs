@@ -111,6 +111,7 @@ impl UpkeepCounters {
             let missed = reached.unwrap_or(0).saturating_sub(taken) / *every;
             publish(block, &[newest.as_deref().and_then(age).unwrap_or(log_age), missed]);
         }
+        commands.release_segments();
         if let Some((directory, block)) = &mut self.archive {
             publish(block, &[archive_age(directory).unwrap_or(log_age)]);
         }

@@ -201,6 +201,9 @@ impl Keeper {
                 Ok(()) => self.logged_reason = None,
                 Err(why) => self.log_once(why.to_string()),
             }
+            for reader in [&mut self.day, &mut self.commands, &mut self.events] {
+                reader.release_segments();
+            }
             thread::park_timeout(INTERVAL.saturating_sub(begun.elapsed()));
         }
     }
