@@ -46,6 +46,8 @@ pub struct Intake {
     /// For each of the brokers' gateways: its commands from before this time may be sequenced,
     /// because no other gateway has an older request unread. Computed at need, for one batch.
     limits: Vec<Nanos>,
+    /// The command of the batch that was last taken from a ring.
+    last_taken: Option<Head>,
     /// Whether the next duty cycle sets `cutoff`.
     is_closing: bool,
     /// Commands with a later receive time stay in their rings.
@@ -83,6 +85,7 @@ impl Intake {
             progress,
             holds: vec![Hold::default(); gateways],
             limits: vec![Nanos::ZERO; gateways],
+            last_taken: None,
             is_closing: false,
             cutoff: Nanos::MAX,
         }
@@ -135,6 +138,7 @@ impl Intake {
     fn fill_batch(&mut self) -> usize {
         // No command is before a limit of zero, so `next_ring` computes each limit anew.
         self.limits.fill(Nanos::ZERO);
+        self.last_taken = None;
         // The tick alone would be a frame in every duty cycle in which no command may be sequenced.
         let states_stall = self.stalls.has_unlogged()
             && !self.is_opening
@@ -239,7 +243,9 @@ impl Intake {
             self.first_taken += record.len();
             return true;
         }
-        let Some(ring) = self.next_ring() else { return false };
+        let Some(ring) = self.ring_of_same_arrival().or_else(|| self.next_ring()) else {
+            return false;
+        };
         let start = self.batch.len();
         let input = &mut self.inputs[ring];
         self.batch.extend_from_slice(input.peek().expect("`next_ring` has seen a command"));
@@ -247,6 +253,7 @@ impl Intake {
 
         // The log has receive times in log time. Zero means that a command has none.
         let received = receive_time(&self.batch[start..]);
+        self.last_taken = Some(Head { received, ring });
         let time = self.log_time(received);
         if received != Nanos::ZERO
             && let Some(header) = CommandHeader::view_mut(&mut self.batch[start..])
@@ -254,6 +261,14 @@ impl Intake {
             header.receive_time = time;
         }
         true
+    }
+
+    /// The ring of the last command, if its next one has the same receive time, as those of one
+    /// packet have. That one is then as old, and within the same limit, so no search is needed.
+    #[inline]
+    fn ring_of_same_arrival(&mut self) -> Option<usize> {
+        let Head { received, ring } = self.last_taken?;
+        (receive_time(self.inputs[ring].peek()?) == received).then_some(ring)
     }
 
     /// The ring whose command is next: the oldest, unless another gateway has an older request
