@@ -1,6 +1,7 @@
 //! Facts about an instrument or order that its feed messages need, but its event does not contain.
 
 use std::cell::Cell;
+use std::cmp::Ordering;
 
 use crate::types::{FirmCode, Price, Rules, Symbol};
 
@@ -75,10 +76,13 @@ impl Listing {
     /// The price in the decimals of the feed, rounded down.
     fn scaled(&self, price: Price) -> u64 {
         let power = |exponent: u8| 10_u64.saturating_pow(exponent.into());
-        // At least one of the two is zero.
-        let added_decimals = self.feed_decimals.saturating_sub(self.price_decimals);
-        let dropped_decimals = self.price_decimals.saturating_sub(self.feed_decimals);
-        price.0.saturating_mul(power(added_decimals)) / power(dropped_decimals)
+        match self.feed_decimals.cmp(&self.price_decimals) {
+            Ordering::Equal => price.0,
+            Ordering::Greater => {
+                price.0.saturating_mul(power(self.feed_decimals - self.price_decimals))
+            }
+            Ordering::Less => price.0 / power(self.price_decimals - self.feed_decimals),
+        }
     }
 
     /// Whether the feed can express this price exactly.
