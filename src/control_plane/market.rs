@@ -88,6 +88,8 @@ fn calendar_in(rows: &Registry) -> io::Result<Option<TradingCalendar>> {
 
 /// The market in the log; `None` if it has none.
 pub fn logged(config: &Config) -> io::Result<Option<Outline>> {
+    let events = Reader::open(&config.logs().events());
+    events.and_then(|events| events.check_has_its_end()).map_err(io::Error::other)?;
     outline(config, |_| Ok(None))
 }
 

@@ -59,9 +59,11 @@ fn losing_the_hot_segments_of_a_killed_node_counts_as_a_power_cut() {
         node.kill9();
         let session = control_of(&node).session;
         remove_hot_segments(&node.site.disk);
-        let mut book = rialto();
-        book.args(["book", "ACME", "--config"]).arg(node.site.config());
-        must_say(&fails(&mut book), &["may lack its last frames", "start the node"]);
+        for question in [["book", "ACME"], ["market", "export"]] {
+            let mut command = rialto();
+            command.args(question).arg("--config").arg(node.site.config());
+            must_say(&fails(&mut command), &["may lack its last frames", "start the node"]);
+        }
 
         node.start_again();
         if logs == Logs::OnDisk {
