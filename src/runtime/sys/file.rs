@@ -446,6 +446,16 @@ mod tests {
     }
 
     #[test]
+    fn the_data_of_a_file_ends_after_a_byte_that_only_a_mapping_has_written() {
+        let file = tempfile::tempfile().unwrap();
+        allocate(&file, 64 << 20).unwrap();
+        assert_eq!(data_end(&file).unwrap(), 0);
+        let words = crate::sys::words::SharedWords::write(&file, 1 << 20).unwrap();
+        words.store((1 << 20) - 1, 7);
+        assert!(data_end(&file).unwrap() >= 8 << 20);
+    }
+
+    #[test]
     fn proc_has_no_free_space() {
         assert_eq!(free_bytes(Path::new("/proc")).unwrap(), 0);
         assert!(free_bytes(Path::new("/no/such/place")).is_err());
