@@ -22,7 +22,7 @@ use crate::events::{EventSink, Route};
 use crate::{CommandError, Engine};
 
 /// The highest version that this program knows.
-pub const VERSION_MAX: u32 = 8;
+pub const VERSION_MAX: u32 = 9;
 
 impl Engine {
     /// The active version of the engine's rules.

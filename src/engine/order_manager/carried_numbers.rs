@@ -8,6 +8,8 @@ use std::collections::BTreeMap;
 use rialto_protocol::types::{PortId, UserRefNum};
 use serde::{Deserialize, Serialize};
 
+use super::OrderManager;
+
 /// The last number that a carried order has taken, by port and channel. It allocates only at the
 /// start of a session.
 #[derive(Debug, Default, Serialize, Deserialize)]
@@ -25,5 +27,19 @@ impl CarriedNumbers {
 
     pub(super) fn start_day(&mut self) {
         self.0.clear();
+    }
+}
+
+impl OrderManager {
+    /// Whether a message other than a new order is rejected because a carried order has its number.
+    #[cold]
+    pub(crate) fn rejects_request_number(
+        &self,
+        port: PortId,
+        channel: u8,
+        number: UserRefNum,
+    ) -> bool {
+        self.rules.carried_numbers_reject_requests()
+            && self.carried_numbers.has(port, channel, number)
     }
 }

@@ -174,7 +174,7 @@ impl OrderManager {
         collar_price(stop, collar, row.ticks(), false)
     }
 
-    fn limits_of(&mut self, owner: u32, id: InstrumentId) -> &OrderLimits {
+    pub(super) fn limits_of(&mut self, owner: u32, id: InstrumentId) -> &OrderLimits {
         let currency = self.instruments.get(id.0.into()).expect("it has an order").currency;
         let firm = self.accounts.get(owner).expect("accounts stay").firm;
         let mut copies =

@@ -3,8 +3,8 @@
 //! Earlier snapshots have no room for it, so the activation sets all of it.
 
 use rialto_protocol::types::{
-    HaltCause, Nanos, Phase, Price, Safeguards, SnapshotError, SnapshotReader, SnapshotWriter,
-    consistent,
+    HaltCause, MatchNumber, Nanos, Phase, Price, Safeguards, SnapshotError, SnapshotReader,
+    SnapshotWriter, consistent,
 };
 use serde::{Deserialize, Serialize};
 
@@ -23,6 +23,9 @@ pub(crate) struct Controls {
     /// Whether the next session must not begin with continuous trading.
     #[serde(skip)]
     pub(crate) reopens: bool,
+    /// Whether it was listed under version 9 or later, and has not traded yet.
+    #[serde(skip)]
+    pub(crate) is_new_listing: bool,
     /// The highest valid price: see `feed_bound`.
     #[serde(skip, default = "unbounded")]
     pub(super) highest_price: Price,
@@ -61,6 +64,7 @@ impl Controls {
             prints: Prints::after(last_price),
             conditional: 0,
             reopens: false,
+            is_new_listing: false,
             highest_price: unbounded(),
             auction_due: Nanos::ZERO,
             halts: Halts::default(),
@@ -92,6 +96,13 @@ impl Instrument {
         self.controls.safeguards = safeguards;
         self.trading.has_corridor =
             safeguards.dynamic_corridor_bps != 0 || safeguards.static_corridor_bps != 0;
+    }
+
+    /// Records a fill. `may_close` says whether it can set the closing price.
+    #[inline(always)]
+    pub(crate) fn add_print(&mut self, number: MatchNumber, price: Price, may_close: bool) {
+        self.controls.prints.add(number, price, may_close);
+        self.controls.is_new_listing = false;
     }
 
     /// The ticks within `bps` basis points of `centre`, and at least one to either side. `None`
@@ -142,6 +153,9 @@ impl OrderManager {
             if out.format() >= 11 {
                 out.put(&row.controls.reopens);
             }
+            if out.format() >= 14 {
+                out.put(&row.controls.is_new_listing);
+            }
         }
     }
 
@@ -152,6 +166,7 @@ impl OrderManager {
         for row in self.instruments.rows_mut() {
             (row.controls, row.day.limits) = input.take()?;
             row.controls.reopens = input.format() >= 11 && input.take()?;
+            row.controls.is_new_listing = input.format() >= 14 && input.take()?;
             let Controls { prints, anchor, safeguards, .. } = row.controls;
             let is_price = |price| price <= Price::MAX && row.ticks().allows(price);
             let has_limits = row.day.limits.is_none_or(|it| is_price(it.0) && is_price(it.1));

@@ -513,7 +513,12 @@ impl OrderManager {
             symbol_messages_max: u32::MAX,
             retired: false,
             last_split,
-            controls: Controls { halts, cuts_limit_width, ..Controls::new(reference_price) },
+            controls: Controls {
+                halts,
+                cuts_limit_width,
+                is_new_listing: self.rules.auctions_bound_market_orders(),
+                ..Controls::new(reference_price)
+            },
         };
         row.start_day(Phase::Continuous, self.rules);
         row.bound_by_feed(self.feed_decimals);

@@ -39,7 +39,7 @@
 //! - Market orders are never rejected because of the collar. Instead it bounds the price at which
 //!   they trade and the cash that they hold; without a collar, band or daily limit,
 //!   [`DEFAULT_COLLAR`] applies.
-//!   Auction orders without a limit price have the auction's own collar.
+//!   A market buy for an auction holds cash at the instrument's wider collar instead.
 //! - A count that exceeds 63 bits is unknown for the rest of the day and then exceeds every limit.
 //!   Without a limit it has no effect.
 //! - Net exposure is the worse of two cases: all open buys trade and no sales, or the reverse.
@@ -49,14 +49,15 @@
 
 use rialto_protocol::types::command::NewOrder;
 use rialto_protocol::types::{
-    InstrumentId, Nanos, Phase, PortId, Price, Quantity, RejectReason, RiskKey, Rules, Side, Ticks,
+    InstrumentId, Nanos, OrderHandle, Phase, PortId, Price, Quantity, RejectReason, RiskKey, Rules,
+    Side, Ticks,
 };
 
 use super::checks::require;
 use super::limits::{Exposure, ExposureMax, OrderLimits};
 use super::symbol_messages::SymbolMessages;
 use super::wallet::Activity;
-use super::{Instrument, OrderManager, Port, Trading, cross_of};
+use super::{Instrument, OpenOrder, OrderManager, Port, Trading, cross_of};
 
 const BASIS_POINTS: u64 = 10_000;
 
@@ -109,6 +110,25 @@ impl OrderManager {
         let most = most.min(row.symbol_messages_max);
         let messages = self.symbol_messages.count(port, row, instrument);
         require(messages <= most, RejectReason::SymbolMessageRate)
+    }
+
+    /// Whether an auction's price is worse for this market order than continuous trading would
+    /// allow without a band and daily limits, or more than a buy holds cash for.
+    ///
+    /// # Panics
+    /// If its instrument has no reference price.
+    pub(crate) fn is_beyond_market_bound(&mut self, handle: OrderHandle, price: Price) -> bool {
+        let &OpenOrder { account, instrument, side, .. } = self.orders.get(handle);
+        let owner = self.account(account).expect("accounts stay");
+        let collar = self.limits_of(owner, instrument).collar;
+        let row = self.instruments.get(instrument.0.into()).expect("it has an order");
+        let bound = match collar {
+            u32::MAX => default_market_prices(side, row).limit,
+            _ => {
+                collar_price(row.reference(), collar.min(MARKET_COLLAR), row.ticks(), side.is_buy())
+            }
+        };
+        if side.is_buy() { price > bound.min(row.trading.collar) } else { price < bound }
     }
 
     /// Counts a message of a port. Returns false if the port has exceeded its rate in this second.

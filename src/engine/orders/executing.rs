@@ -80,7 +80,7 @@ impl Engine {
             }
             let row = self.instrument_mut(instrument);
             let is_round_lot = fill.quantity.0 >= row.rules.round_lot;
-            row.controls.prints.add(number, fill.price, is_round_lot);
+            row.add_print(number, fill.price, is_round_lot);
             row.trade_at(fill.price);
             if row.controls.conditional != 0 {
                 // The fill may trigger stop orders. They enter at the end of the command.

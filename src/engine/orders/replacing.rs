@@ -7,6 +7,7 @@
 //! | situation | answer | the new number |
 //! |---|---|---|
 //! | the session has ended | none | stays unused |
+//! | a carried order has taken the new number | `J` 0x83; the original stays | stays taken |
 //! | the original is not open, or the new number is not a higher one | none | stays unused |
 //! | the port exceeds a message rate | `J` 0x29 or 0x28; the original stays | is used up |
 //! | the original is final: its auction is near | `J` 0x15; the original stays | is used up |
@@ -68,6 +69,10 @@ impl Engine {
         let channel = replace.user_ref_idx;
         let Some(row) = self.trading_port(&replace.header) else { return };
         let is_new = row.user_refs.is_new(channel, replace.user_ref_num);
+        if !is_new && self.manager.rejects_request_number(port, channel, replace.user_ref_num) {
+            let reason = RejectReason::NumberTakenByCarriedOrder.code();
+            return self.reject_replace(replace, identity, reason, out);
+        }
         let Some(handle) = self.manager.find_order(port, channel, replace.orig_user_ref_num) else {
             if is_new && self.find_parked(port, channel, replace.orig_user_ref_num).is_some() {
                 self.reject_replace(replace, identity, RejectReason::PostMarket.code(), out);

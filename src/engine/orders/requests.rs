@@ -47,7 +47,7 @@ impl Engine {
     pub(crate) fn mass_cancel(&mut self, mass: &MassCancel, out: &mut dyn EventSink) {
         let &MassCancel { ref header, user_ref_idx: channel, user_ref_num: number, .. } = mass;
         let request = Request { header, channel, number };
-        if !self.takes_request(request) {
+        if !self.takes_request(request, out) {
             return;
         }
         let (asked, instrument, side) = match self.check_mass_cancel(mass) {
@@ -163,7 +163,7 @@ impl Engine {
             return self.switch_venue(enabled, out);
         }
         let request = Request { header, channel, number };
-        if !self.takes_request(request) {
+        if !self.takes_request(request, out) {
             return;
         }
         let asked = match self.check_firm(header, code) {
@@ -208,16 +208,23 @@ impl Engine {
         self.emit(Route::NONE, &switched, out);
     }
 
-    /// Whether a request gets an answer: its session is current and its number is new. The number
-    /// is then used up.
-    fn takes_request(&mut self, request: Request<'_>) -> bool {
+    /// Whether a request is carried out: its session is current and its number is new. The number
+    /// is then used up. A request with the number of a carried order is rejected.
+    fn takes_request(&mut self, request: Request<'_>, out: &mut dyn EventSink) -> bool {
         if !self.may_trade(request.header) {
             return false;
         }
         let port = self.manager.ports.get_mut(request.header.port.0).expect("it has a session");
-        let is_new = port.user_refs.consume(request.channel, request.number);
-        self.counters.duplicate_orders += u64::from(!is_new);
-        is_new
+        if port.user_refs.consume(request.channel, request.number) {
+            return true;
+        }
+        if self.manager.rejects_request_number(request.header.port, request.channel, request.number)
+        {
+            self.reject_request(request, RejectReason::NumberTakenByCarriedOrder.code(), out);
+        } else {
+            self.counters.duplicate_orders += 1;
+        }
+        false
     }
 
     /// Checks a mass cancel and returns the ports, the instrument (none = all) and the side (none =

@@ -40,6 +40,8 @@ pub(crate) enum EntryOutcome {
     Dies,
     /// The order is post-only, and a resting order matches.
     WouldTake,
+    /// The order is a market order, and only its price bound keeps it from trading.
+    Collared,
 }
 
 impl Engine {
@@ -247,16 +249,35 @@ impl Engine {
             return EntryOutcome::Rests;
         }
         if !self.books.crosses(instrument, side.into(), limit) {
-            return if immediate { EntryOutcome::Dies } else { EntryOutcome::Rests };
+            return if immediate { self.untraded(order, admitted) } else { EntryOutcome::Rests };
         }
         if order.post_only == b'P' {
             return EntryOutcome::WouldTake;
         }
         if immediate && !self.can_fill_minimum(order, admitted) {
             self.searches += 1;
-            return EntryOutcome::Dies;
+            return self.untraded(order, admitted);
         }
         EntryOutcome::Trades
+    }
+
+    /// The outcome of an immediate order that cannot trade.
+    fn untraded(&mut self, order: &NewOrder, admitted: &AdmittedOrder) -> EntryOutcome {
+        if !self.has_orders_beyond_bound(order, admitted) {
+            return EntryOutcome::Dies;
+        }
+        self.searches += u64::from(!order.min_quantity.is_zero());
+        let unbounded = AdmittedOrder { limit: any_price(admitted.side), ..*admitted };
+        let could_trade = self.can_fill_minimum(order, &unbounded);
+        if could_trade { EntryOutcome::Collared } else { EntryOutcome::Dies }
+    }
+
+    /// Whether this is a market order that has stopped although the other side has orders.
+    fn has_orders_beyond_bound(&self, order: &NewOrder, admitted: &AdmittedOrder) -> bool {
+        let &AdmittedOrder { instrument, side, .. } = admitted;
+        order.price == Price::MARKET
+            && self.manager.rules.collars_are_told()
+            && self.books.crosses(instrument, side.into(), any_price(side))
     }
 
     /// Holds the cash or shares of an accepted order, trades it, and lets its remaining shares rest
@@ -301,6 +322,10 @@ impl Engine {
                 let reason = CancelReason::PostOnly;
                 return self.emit_unbooked_cancel(order, admitted, &incoming, reason, out);
             }
+            EntryOutcome::Collared => {
+                let reason = CancelReason::Collars;
+                return self.emit_unbooked_cancel(order, admitted, &incoming, reason, out);
+            }
             EntryOutcome::Rests | EntryOutcome::Trades => {}
         }
 
@@ -339,7 +364,12 @@ impl Engine {
             MatchEnd::OutOfBand => self.pause(admitted.instrument, out),
         }
         if admitted.immediate {
-            self.cancel_unbooked(order, admitted, &incoming, CancelReason::ImmediateOrCancel, out);
+            let reason = if end == MatchEnd::Done && self.has_orders_beyond_bound(order, admitted) {
+                CancelReason::Collars
+            } else {
+                CancelReason::ImmediateOrCancel
+            };
+            self.cancel_unbooked(order, admitted, &incoming, reason, out);
         } else {
             self.rest_remainder(order, admitted, outcome, &incoming, totals.executed, out);
         }
@@ -521,17 +551,23 @@ impl EntryOutcome {
         match self {
             Self::Rests if is_fast => order.quantity,
             Self::Rests => shown_of(order, order.quantity),
-            Self::Trades | Self::Dies | Self::WouldTake => Quantity::ZERO,
+            Self::Trades | Self::Dies | Self::WouldTake | Self::Collared => Quantity::ZERO,
         }
     }
 
     /// The state that the acceptance reports.
     pub(crate) const fn order_state(self) -> OrderState {
         match self {
-            Self::Rests | Self::Trades | Self::WouldTake => OrderState::Live,
+            // A dead order gets no cancel, which alone can carry a reason.
+            Self::Rests | Self::Trades | Self::WouldTake | Self::Collared => OrderState::Live,
             Self::Dies => OrderState::Dead,
         }
     }
+}
+
+/// A limit that every resting order of the other side matches.
+const fn any_price(side: Side) -> Price {
+    if side.is_buy() { Price::MAX } else { Price(0) }
 }
 
 /// The cash value of some shares of an order that has passed the checks.

@@ -10,8 +10,10 @@
 //! resting order covers. Orders of one owner do trade with each other, because all orders together
 //! make the price, not these two.
 //!
-//! Orders without a limit trade only at a price within the collars. If the price would be outside,
-//! they are canceled first, and the auction takes place without them.
+//! Orders without a limit are canceled first if the price would be too far for them, and the
+//! auction takes place without them. At an opening or close that no band or daily limit bounds,
+//! each has the bound that it would have in continuous trading. In other auctions the price may
+//! have to move far, so all have the instrument's wide collars.
 
 use rialto_protocol::types::event::{CrossTraded, Executed, Indication};
 use rialto_protocol::types::{
@@ -37,14 +39,10 @@ impl Engine {
     ) {
         let section = section_of(cross);
         let mut clearing = self.final_clearing(id, section, is_close);
-        if clearing.is_some_and(|found| !self.trading_of(id).is_within_collars(found.price)) {
-            for side in [BookSide::Bids, BookSide::Asks] {
-                while let Some(first) = self.books.first_in(id, section, side)
-                    && self.books.order(first).price == side.no_limit()
-                {
-                    self.cancel_remainder(first, CancelReason::Collars, out);
-                }
-            }
+        // A price without some market orders can be too far for others.
+        while let Some(found) = clearing
+            && self.cancel_collared(id, cross, found.price, out)
+        {
             clearing = self.final_clearing(id, section, is_close);
         }
         let (price, shares) = clearing.map_or((Price(0), 0), |found| (found.price, found.volume));
@@ -53,11 +51,7 @@ impl Engine {
             let number = MatchNumber(self.events.next_sequence());
             left -= u64::from(self.fill_in_cross(id, cross, price, left, out).0);
             let row = self.instrument_mut(id);
-            row.controls.prints.add(
-                number,
-                price,
-                is_close || shares >= row.rules.round_lot.into(),
-            );
+            row.add_print(number, price, is_close || shares >= row.rules.round_lot.into());
         }
         if shares > 0 {
             self.instrument_mut(id).controls.anchor = price;
@@ -72,6 +66,43 @@ impl Engine {
         };
         self.emit(Route::FEED, &crossed, out);
         self.cancel_section(id, section, CancelReason::Cross, out);
+    }
+
+    /// Cancels the market orders that must not trade at `price`. Returns whether there were any.
+    fn cancel_collared(
+        &mut self,
+        id: InstrumentId,
+        cross: Cross,
+        price: Price,
+        out: &mut dyn EventSink,
+    ) -> bool {
+        let row = self.instrument_row(id);
+        let have_own_bounds = self.manager.rules.auctions_bound_market_orders()
+            && cross != Cross::Halt
+            && !(cross == Cross::Opening && row.controls.is_new_listing)
+            && row.trading.band_bps == 0
+            && row.day.limits.is_none()
+            // A bust of the only trade leaves no price to measure from.
+            && row.reference() != Price(0);
+        if !have_own_bounds && row.trading.is_within_collars(price) {
+            return false;
+        }
+        let mut collared = std::mem::take(&mut self.to_cancel);
+        collared.clear();
+        for side in [BookSide::Bids, BookSide::Asks] {
+            let orders = self.books.orders_in(id, section_of(cross), side);
+            let market_orders = orders.take_while(|order| order.price == side.no_limit());
+            collared.extend(market_orders.map(|order| (order.order, order.handle)));
+        }
+        if have_own_bounds {
+            collared.retain(|&(_, handle)| self.manager.is_beyond_market_bound(handle, price));
+        }
+        for &(_, handle) in &collared {
+            self.cancel_remainder(handle, CancelReason::Collars, out);
+        }
+        let has_canceled = !collared.is_empty();
+        self.to_cancel = collared;
+        has_canceled
     }
 
     /// Publishes the price and the volume that the auction would have now.

@@ -61,7 +61,7 @@ use crate::{Capacity, Day, Engine, IndexSeed, VERSION_MAX};
 
 /// The newest format, which an engine writes under the newest version of its rules. A version that
 /// changes the content of snapshots raises it: see `Rules::snapshot_format`.
-pub const SNAPSHOT_FORMAT: u16 = 13;
+pub const SNAPSHOT_FORMAT: u16 = 14;
 
 /// The oldest format that can be read.
 const SNAPSHOT_FORMAT_MIN: u16 = 7;

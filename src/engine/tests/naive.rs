@@ -77,6 +77,7 @@ pub(super) struct Naive {
     self_match_key: u8,
     /// By listing; 0 = no price yet.
     pub(super) last_price: [u64; LISTINGS.len()],
+    has_traded: [bool; LISTINGS.len()],
     /// The last prices when the session began, and when its date did.
     opening_price: [u64; LISTINGS.len()],
     reference_price: [u64; LISTINGS.len()],
@@ -218,7 +219,7 @@ impl Naive {
     pub(super) fn enter(&mut self, ticket: &Ticket) -> Vec<String> {
         let ticket = &ticket.timed();
         let login = ticket.login;
-        if !self.down[login] && (1..=self.last_carried[login]).contains(&ticket.number) {
+        if self.is_carried_number(login, ticket.number) {
             return rejected(ticket, "NumberTakenByCarriedOrder");
         }
         if self.down[login] || ticket.number <= self.last_number[login] {
@@ -241,7 +242,7 @@ impl Naive {
             ('O', ..) => " for Opening",
             ('C', ..) => " for Closing",
             ('H', ..) => " for Halt",
-            (_, false, true) => " dead",
+            (_, false, true) if !self.is_collared(ticket) => " dead",
             (_, false, false) if shown_of(ticket, ticket.quantity) > 0 => " *",
             _ => "",
         };
@@ -254,15 +255,28 @@ impl Naive {
 
     /// Whether the order matches a resting one and can trade its minimum quantity.
     fn trades(&self, ticket: &Ticket) -> bool {
-        let ticket = self.limited(ticket);
+        self.trades_at_its_price(&self.limited(ticket))
+    }
+
+    fn trades_at_its_price(&self, ticket: &Ticket) -> bool {
         let enough =
-            ticket.wishes.min == 0 || self.clone().fill(&ticket).traded >= ticket.wishes.min;
-        self.opposite(&ticket).is_some() && enough
+            ticket.wishes.min == 0 || self.clone().fill(ticket).traded >= ticket.wishes.min;
+        self.opposite(ticket).is_some() && enough
+    }
+
+    /// Whether it is a market order that would trade only without its price bound.
+    fn is_collared(&self, ticket: &Ticket) -> bool {
+        ticket.price == MARKET
+            && !self.trades(ticket)
+            && self.trades_at_its_price(&ticket.at_any_price())
     }
 
     /// Trades an order and lets the rest of it wait. The ticket's quantity excludes shares executed
     /// before.
     fn trade(&mut self, ticket: &Ticket, executed_before: u32) -> Vec<String> {
+        if self.is_collared(ticket) {
+            return vec![format!("canceled {} {} Collars, 0 left", name(ticket), ticket.quantity)];
+        }
         let counted_at = self.price_held(ticket);
         let (asked, ticket) = (ticket.price, &self.limited(ticket));
         if ticket.immediate && !self.trades(ticket) {
@@ -279,7 +293,9 @@ impl Naive {
             return said;
         }
         if ticket.immediate {
-            said.push(format!("canceled {} {open} ImmediateOrCancel, 0 left", name(ticket)));
+            let is_collared = asked == MARKET && self.opposite(&ticket.at_any_price()).is_some();
+            let reason = if is_collared { "Collars" } else { "ImmediateOrCancel" };
+            said.push(format!("canceled {} {open} {reason}, 0 left", name(ticket)));
             return said;
         }
         let shown = shown_of(ticket, open);
@@ -290,6 +306,10 @@ impl Naive {
         }
         self.orders.push(Order { open, shown, executed: executed_before + traded, ..order });
         said
+    }
+
+    fn is_carried_number(&self, login: usize, number: u32) -> bool {
+        !self.down[login] && (1..=self.last_carried[login]).contains(&number)
     }
 
     fn takes_message(&mut self, login: usize) -> bool {

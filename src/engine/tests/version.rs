@@ -105,7 +105,7 @@ fn version_3_takes_over_the_suspensions_and_references_of_version_2() {
 #[test]
 fn snapshot_has_the_active_version_and_its_format() {
     for (version, format) in
-        [(1, 7), (2, 8), (3, 9), (4, 10), (5, 11), (VERSION_MAX, SNAPSHOT_FORMAT)]
+        [(1, 7), (2, 8), (3, 9), (4, 10), (5, 11), (8, 13), (VERSION_MAX, SNAPSHOT_FORMAT)]
     {
         let engine = World::open_of(version).engine;
         let bytes = engine.snapshot();

@@ -116,8 +116,7 @@ byte_enum! {
         PostOnly = b'G',
         /// The auction that the order was for is over.
         Cross = b'C',
-        /// An order without a limit price, and the auction's price is too far from the reference
-        /// price.
+        /// An order without a limit price could have traded only too far from the reference price.
         Collars = b'K',
     }
 }

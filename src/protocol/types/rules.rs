@@ -412,6 +412,38 @@ impl Rules {
         self.version >= 8
     }
 
+    /// Without a calendar, a venue ends its day at the market's midnight. Before version 9 one day
+    /// covered three dates.
+    #[doc(hidden)]
+    #[must_use]
+    pub const fn days_end_at_midnight(self) -> bool {
+        self.version >= 9
+    }
+
+    /// A market order that its price bound keeps from resting orders is canceled for the collar.
+    /// Before version 9 it ended as if the book were empty.
+    #[doc(hidden)]
+    #[must_use]
+    pub const fn collars_are_told(self) -> bool {
+        self.version >= 9
+    }
+
+    /// In an opening or closing auction that no band or daily limit bounds, a market order has the
+    /// bound of continuous trading. Before version 9 it took half or twice the day's first price.
+    #[doc(hidden)]
+    #[must_use]
+    pub const fn auctions_bound_market_orders(self) -> bool {
+        self.version >= 9
+    }
+
+    /// A Replace, a mass cancel or a switch of order entry whose number a carried order has taken
+    /// is rejected, as an order is. Before version 9 it got no answer.
+    #[doc(hidden)]
+    #[must_use]
+    pub const fn carried_numbers_reject_requests(self) -> bool {
+        self.version >= 9
+    }
+
     /// The number of decimals that an instrument's prices have on a feed configured for `feed`
     /// decimals. Before version 2 the feed had the decimals of each instrument, `own`.
     #[doc(hidden)]
@@ -468,7 +500,8 @@ impl Rules {
             4 => 10,
             5 => 11,
             6 | 7 => 12,
-            _ => 13,
+            8 => 13,
+            _ => 14,
         }
     }
 }

@@ -8,7 +8,7 @@ CANCELED = {
     "G": "a post-only order would have traded",
     "I": "the rest of an immediate order",
     "J": "the triggered stop order failed a check",
-    "K": "the auction's price was too far from the last price",
+    "K": "its price would have been too far from the last price",
     "N": "the new day has no room for the order",
     "P": "the new day's tick, lot or daily limits exclude the order",
     "Q": "self-match prevention",

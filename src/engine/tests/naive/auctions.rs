@@ -26,14 +26,16 @@ impl Naive {
             naive.clear(listing, &all, naive.collar_edge(listing).filter(|_| next == "closed"))
         };
         let mut clearing = clear(self);
-        let collar = self.trading[listing].collar;
-        if clearing.is_some_and(|at| at.price > collar || at.price < collar / 4) {
-            for buys in [true, false] {
-                while let Some(&(at, order)) = self.in_turn(listing, buys, waiting).first()
-                    && order.ticket.price == MARKET
-                {
-                    said.extend(self.take(at, order.open, "Collars"));
-                }
+        let collared = |naive: &Self, price| {
+            let orders = [true, false].map(|buys| naive.in_turn(listing, buys, waiting));
+            let mut orders = orders.into_iter().flatten();
+            orders.find(|(_, order)| naive.is_too_far(order, cross, price))
+        };
+        while let Some(Clearing { price, .. }) = clearing
+            && collared(self, price).is_some()
+        {
+            while let Some((at, order)) = collared(self, price) {
+                said.extend(self.take(at, order.open, "Collars"));
             }
             clearing = clear(self);
         }
@@ -51,6 +53,26 @@ impl Naive {
         said.push(format!("crossed {cross} {shares} {symbol} @{at} *"));
         said.extend(self.take_all(listing, waiting, "Cross"));
         said
+    }
+
+    /// Whether this is a market order that must not trade at the auction's price.
+    fn is_too_far(&self, order: &Order, cross: &str, price: u64) -> bool {
+        let (ticket, listing) = (&order.ticket, order.ticket.listing);
+        if ticket.price != MARKET {
+            return false;
+        }
+        let cap = self.trading[listing].collar;
+        let is_first_opening = cross == "Opening" && !self.has_traded[listing];
+        let finds_new_price = cross == "Halt" || is_first_opening || self.last_price[listing] == 0;
+        let is_bounded =
+            self.auction_collar(listing).is_some() || self.daily_limits(listing) != (0..=u64::MAX);
+        if finds_new_price || is_bounded {
+            price > cap || price < cap / 4
+        } else if ticket.side == "buy" {
+            price > self.collared(ticket, true).min(cap)
+        } else {
+            price < self.collared(ticket, false)
+        }
     }
 
     /// The edge of the collar that the auction's price would pass.

@@ -105,6 +105,7 @@ impl Naive {
         self.pay(&trade, 1);
         self.deliver(&trade, 1);
         self.last_price[trade.listing] = trade.price;
+        self.has_traded[trade.listing] = true;
         if self.trading[trade.listing].collar == 0 {
             self.trading[trade.listing].collar = self.cap(trade.listing, trade.price);
         }

@@ -139,7 +139,7 @@ impl Naive {
         if ticket.price == MARKET { *ticket } else { self.limited(ticket) }
     }
 
-    fn collared(&self, ticket: &Ticket, buys: bool) -> u64 {
+    pub(super) fn collared(&self, ticket: &Ticket, buys: bool) -> u64 {
         let listing = ticket.listing;
         let is_bounded = self.limits_of(ticket, "Collar").next().is_some()
             || self.band(listing).is_some()

@@ -9,6 +9,9 @@ impl Naive {
     pub(in super::super) fn replace(&mut self, change: &Change) -> Vec<String> {
         let Change { login, original, number, quantity, ticks, immediate, id, wishes, .. } =
             *change;
+        if self.is_carried_number(login, number) {
+            return carried_number(login, number, id);
+        }
         let Some(at) = self.find(login, original) else { return Vec::new() };
         if self.down[login] || number <= self.last_number[login] {
             return Vec::new();
@@ -71,6 +74,7 @@ impl Naive {
     pub(super) fn succeed(&mut self, how: &str, order: &Order, ticket: Ticket) -> Vec<String> {
         let end = match (self.trades(&ticket), ticket.immediate) {
             (true, _) => " trading",
+            (false, true) if self.is_collared(&ticket) => " trading",
             (false, true) => " dead",
             (false, false) => "",
         };
@@ -138,6 +142,9 @@ impl Naive {
         number: u32,
         (listing, side, all_ports): (Option<usize>, Option<&'static str>, bool),
     ) -> Vec<String> {
+        if self.is_carried_number(login, number) {
+            return carried_number(login, number, 0);
+        }
         if !self.takes_request(login, number) {
             return Vec::new();
         }
@@ -170,6 +177,9 @@ impl Naive {
         number: u32,
         (enables, all_ports): (bool, bool),
     ) -> Vec<String> {
+        if self.is_carried_number(login, number) {
+            return carried_number(login, number, 0);
+        }
         if !self.takes_request(login, number) {
             return Vec::new();
         }
@@ -192,4 +202,9 @@ impl Naive {
         }
         is_new
     }
+}
+
+fn carried_number(login: usize, number: u32, id: u32) -> Vec<String> {
+    let id = if id == 0 { String::new() } else { format!(" id=web-{id}") };
+    vec![format!("rejected {}.{number} NumberTakenByCarriedOrder{id}", LOGINS[login].name)]
 }

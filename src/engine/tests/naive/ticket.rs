@@ -81,6 +81,11 @@ impl Ticket {
         self.cross != 'N'
     }
 
+    /// The ticket with a limit that every order of the other side matches.
+    pub(super) fn at_any_price(&self) -> Self {
+        Self { price: if self.side == "buy" { MARKET - 1 } else { 0 }, ..*self }
+    }
+
     /// The ticket with its effective lifetime: an immediate order does not expire, and an order
     /// that waits for an auction rests until then.
     pub(super) fn timed(self) -> Self {

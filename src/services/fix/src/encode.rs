@@ -313,7 +313,7 @@ pub(crate) fn cancel_text(event: &Canceled) -> &'static str {
         Some(CancelReason::Halted) => "the instrument was halted",
         Some(CancelReason::PostOnly) => "post-only order would have taken liquidity",
         Some(CancelReason::Cross) => "not filled in its auction",
-        Some(CancelReason::Collars) => "the auction price was outside the collar",
+        Some(CancelReason::Collars) => "the price would have been outside the collar",
         None if event.reject_code() != 0 => refusal::reason(event.reject_code()).description,
         Some(CancelReason::System) | None => {
             Lapse::from_byte(event.reason).map_or("canceled by the exchange", Lapse::text)

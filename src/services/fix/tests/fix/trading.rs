@@ -64,6 +64,16 @@ fn orders_are_entered_replaced_canceled_and_filled_in_both_versions() {
 }
 
 #[test]
+fn a_market_order_beside_an_offer_beyond_its_collar_is_told_of_the_collar() {
+    let site = FixVenue::new();
+    site.venue.broker("BETA01").offers(500, "ACME", "28.00");
+    let mut broker = site.alfa();
+    assert_eq!(broker.ask("D 11=far 54=1 38=10 40=1").get(150), "0");
+    let end = ["4", "the price would have been outside the collar"];
+    assert_eq!(broker.receive().all([39, 58]), end);
+}
+
+#[test]
 fn what_is_refused_has_its_reason() {
     let site = FixVenue::new();
     let mut broker = site.alfa();

@@ -8,7 +8,7 @@ use crate::hosts::HOSTS;
 use crate::run::Run;
 
 /// The newest version of the rules. The checker does not link the engine, which defines it.
-const RULES_VERSION: u32 = 8;
+const RULES_VERSION: u32 = 9;
 
 impl Run {
     /// All hosts must run the programs in `released`.
