@@ -117,7 +117,11 @@ test('free cash and shares, the average price and the reason of a cancel are sho
     exchange.send({ channel: 'orders', type: 'change', orders: [order, order] });
     await sees(page, '#lists', 'Ended 1');
     await page.locator('#lists label', { hasText: 'Ended' }).click();
-    await sees(page, '#orders tr', /25\.075[^]*Canceled: self match/);
+    await sees(
+      page,
+      '#orders tr',
+      /25\.075[^]*Canceled: it would have traded with another order of yours/,
+    );
     assert.equal(await page.locator('#orders button:visible').count(), 0);
   }));
 

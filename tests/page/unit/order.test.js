@@ -1,5 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { Book } from '../../../src/services/api/page/app/book.js';
+import { estimateOf } from '../../../src/services/api/page/app/estimate.js';
 import {
   validateOrder,
   decimalsAt,
@@ -169,4 +171,21 @@ test("a stop order's limit is rounded towards its stop price, as the exchange do
       [cents - distance, cents + distance].map((limit) => (limit / 100).toFixed(2)),
     );
   }
+});
+
+test('a market order is estimated at no price beyond the bound of the exchange', () => {
+  const book = new Book();
+  book.restore({ u: 1, bids: [['70.00', '500']], asks: [['100.00', '500']] });
+  /**
+   * @param {'BUY' | 'SELL'} side
+   * @param {number | null} protection
+   */
+  const priceOf = (side, protection, instrument = GLAS) => {
+    /** @type {import('../../../src/services/api/page/messages').NewOrder} */
+    const order = { symbol: 'GLAS', side, type: 'MARKET', timeInForce: 'IOC', quantity: '10' };
+    return estimateOf(order, instrument, book, protection).prices[0];
+  };
+  assert.deepEqual([priceOf('BUY', 1_000), priceOf('SELL', 1_000)], [93.5, 76.5]);
+  assert.deepEqual([priceOf('BUY', 2_000), priceOf('BUY', null)], [100, 100]);
+  assert.equal(priceOf('BUY', 1_000, { ...GLAS, limits: [60, 110] }), 100);
 });

@@ -13,6 +13,26 @@ import { protectionOf } from './order.js';
  * @property {boolean} isCapped whether a limit rules out a higher price. A sale has no such limit.
  */
 
+/** The basis points that the exchange reports for an account without a collar. */
+const NO_COLLAR = 1_000;
+
+/**
+ * The price at which the exchange stops a market order, if that is known. It lies as far from the
+ * last price as a stop order's limit from its stop price.
+ *
+ * @param {Instrument} instrument
+ * @param {NewOrder['side']} side
+ * @param {number | null} protection
+ */
+function boundOf(instrument, side, protection) {
+  const reference = instrument.last ?? instrument.previous;
+  // Without a collar, daily limits take its place, and no order rests beyond those.
+  if (!reference || protection === null || (instrument.limits && protection === NO_COLLAR)) {
+    return undefined;
+  }
+  return Number(protectionOf(instrument, side, reference, protection));
+}
+
 /**
  * @param {NewOrder} order
  * @param {Instrument} instrument
@@ -27,7 +47,9 @@ export function estimateOf(order, instrument, book, protection) {
   if (type === 'MARKET') {
     const levels = side === 'BUY' ? book.asks(Infinity) : book.bids(Infinity);
     const worst = levels.find(({ total }) => total >= shares) ?? levels.at(-1);
-    prices.push(worst?.price ?? instrument.last ?? instrument.previous ?? NaN);
+    const price = worst?.price ?? instrument.last ?? instrument.previous ?? NaN;
+    const bound = boundOf(instrument, side, protection) ?? price;
+    prices.push(side === 'BUY' ? Math.min(price, bound) : Math.max(price, bound));
   }
   const protectionPrice =
     type === 'STOP' && protection !== null && prices[0] > 0

@@ -279,11 +279,22 @@ export function outcomeOf(order) {
   return order.status === 'FILLED' ? busted : `${endOf(order)}, ${busted}`;
 }
 
+/**
+ * The cancel reasons whose codes would not explain themselves.
+ *
+ * @type {Record<string, string>}
+ */
+const CANCEL_REASONS = {
+  USER: 'at your request',
+  COLLAR: 'the price was too far from the last trade',
+  SELF_MATCH: 'it would have traded with another order of yours',
+};
+
 /** @param {Order} order */
 export function endOf({ status, cancelReason }) {
   if (status === 'NEW') return 'Open';
-  if (cancelReason === 'USER') return `${words(status)}: at your request`;
-  return cancelReason ? `${words(status)}: ${words(cancelReason).toLowerCase()}` : words(status);
+  if (!cancelReason) return words(status);
+  return `${words(status)}: ${CANCEL_REASONS[cancelReason] ?? words(cancelReason).toLowerCase()}`;
 }
 
 /**

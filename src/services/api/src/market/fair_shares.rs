@@ -9,7 +9,10 @@ use axum::http::StatusCode;
 use rialto_event_store::checkpoint::Raw;
 use rialto_protocol::events;
 use rialto_protocol::types::event::{Event, PortDefined};
-use rialto_protocol::types::{AccountId, FirmCode, PortName, RiskKey, Rules, Symbol};
+use rialto_protocol::types::{
+    AccountId, Conditions, FirmCode, PortName, RiskKey, Rules, SelfMatchKey, SelfMatchStrategy,
+    Symbol,
+};
 use rialto_runtime::sync::lock;
 use serde::{Deserialize, Serialize};
 
@@ -29,6 +32,8 @@ pub(crate) struct PortLimits {
     firm_orders: HashMap<FirmCode, u64>,
     /// The firms that the kill switch has stopped.
     stopped: HashSet<FirmCode>,
+    /// The firms that prevent self-matches within each account.
+    by_account: HashSet<FirmCode>,
     /// The operator's risk limits, by [`RiskKey`] and subject.
     risk_limits: HashMap<(u8, Subject), u64>,
     /// The client order ids that each account has used today.
@@ -116,6 +121,10 @@ impl PortLimits {
             Event::DayStarted(_) => *self = Self::of_port(self.name),
             Event::FirmDefined(e) => {
                 self.firm_orders.insert(e.code, e.open_orders_max.into());
+                // A firm's rule can be set once, and never changes after that.
+                if e.self_match_key == SelfMatchKey::Account.byte() {
+                    self.by_account.insert(e.code);
+                }
                 if e.is_stopped() {
                     self.stopped.insert(e.code);
                 } else {
@@ -149,6 +158,19 @@ impl PortLimits {
 
     pub(crate) fn is_firm_stopped(&self) -> bool {
         self.port.as_ref().is_some_and(|Raw(port)| self.stopped.contains(&port.firm))
+    }
+
+    /// The self-match strategy of an order; 0 = the default, which cancels the incoming order.
+    ///
+    /// A stop order enters while its owner is away, so it cancels the owner's resting order and
+    /// goes on. Under a rule for the whole firm, that could be another customer's order.
+    pub(crate) fn self_match_of(&self, conditions: Conditions) -> u8 {
+        let is_by_account = |Raw(port): &Raw<PortDefined>| self.by_account.contains(&port.firm);
+        if conditions.stop().is_some() && self.port.as_ref().is_some_and(is_by_account) {
+            SelfMatchStrategy::CancelOldest.byte()
+        } else {
+            0
+        }
     }
 
     /// The tightest of the subjects' risk limits and of the `defined` ones. 0 means no limit.

@@ -149,3 +149,51 @@ fn an_on_close_buy_holds_at_twice_the_close_although_an_odd_lot_came_later() {
     }));
     assert_eq!(site.reader.get("/v1/account").json["balances"][0]["held"], "500.00");
 }
+
+#[test]
+fn a_stop_order_cancels_its_owners_resting_order_and_other_orders_cancel_themselves() {
+    let market = SMALL_MARKET.replacen("self_match = \"none\"", "self_match = \"account\"", 1);
+    let site = ApiVenue::of_market(&market);
+    let stop = json!({
+        "symbol": "ACME", "side": "SELL", "quantity": "400", "type": "STOP", "stopPrice": "24.00",
+    });
+    let changed = site.trader.put(&site.enter(&stop), &json!({ "quantity": "500" })).json;
+    let stop = format!("/v1/order/{}", changed["orderId"].as_str().unwrap());
+    let bid = site.enter(&order("BUY", "10", "23.90"));
+    let end = |path: &str| fields(&site.trader.get(path).json, "executedQuantity cancelReason");
+    assert_eq!(end(&site.enter(&order("SELL", "10", "23.90"))), json!(["0", "SELF_MATCH"]));
+
+    let mut beta = site.venue.broker("BETA01");
+    beta.bids(1_000, "ACME", "23.89");
+    beta.bids(1, "ACME", "24.00");
+    beta.sells(1, "ACME", "24.00");
+    eventually("the stop order is filled", || site.trader.get(&stop).json["status"] == "FILLED");
+    assert_eq!([&stop, &bid].map(|it| end(it)), [json!(["500", null]), json!(["0", "SELF_MATCH"])]);
+}
+
+#[test]
+fn a_stop_order_cancels_no_order_of_another_customer() {
+    let market = SMALL_MARKET.replacen("self_match = \"none\"", "self_match = \"firm\"", 1);
+    let other = "[[account]]\nnumber = 1002\nfirm = 'ALFA'\nstatus = 'approved'\ncash.USD = '999'";
+    let site = ApiVenue::of_market(&format!("{market}\n{other}"));
+    let stop = site.enter(&json!({
+        "symbol": "ACME", "side": "SELL", "quantity": "500", "type": "STOP", "stopPrice": "24.00",
+    }));
+    let other = site.customer("1002");
+    let bid = other.post("/v1/order", &order("BUY", "10", "23.90"));
+    let mut beta = site.venue.broker("BETA01");
+    beta.bids(1, "ACME", "24.00");
+    beta.sells(1, "ACME", "24.00");
+    eventually("the stop order ends", || site.trader.get(&stop).json["status"] == "CANCELED");
+    assert_eq!(other.get(&bid.headers["location"]).json["status"], "NEW");
+}
+
+#[test]
+fn a_market_order_beside_an_offer_beyond_its_collar_is_told_of_the_collar() {
+    let site = ApiVenue::new();
+    let buy = json!({ "symbol": "ACME", "side": "BUY", "quantity": "10", "type": "MARKET" });
+    let end = || fields(&site.trader.post("/v1/order", &buy).json, "status cancelReason");
+    assert_eq!(end(), json!(["CANCELED", "IMMEDIATE_OR_CANCEL"]));
+    site.venue.broker("BETA01").offers(500, "ACME", "28.00");
+    assert_eq!(end(), json!(["CANCELED", "COLLAR"]));
+}

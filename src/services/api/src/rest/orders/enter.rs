@@ -89,10 +89,11 @@ impl ValidOrder {
         let (message, options) = terms
             .enter(rules, real_time())
             .map_err(|invalid| refusal(invalid, terms.price, instrument, state))?;
+        let self_match = state.limits.self_match_of(terms.conditions);
         Ok(Self {
             terms,
             message,
-            options: Options { account, client_order_id, ..options },
+            options: Options { account, client_order_id, self_match, ..options },
             display_min: rules.display_min(terms.quantity, instrument.defined.event.lot_size),
         })
     }

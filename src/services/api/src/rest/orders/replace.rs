@@ -126,7 +126,11 @@ impl ValidReplace {
         Ok(OrderRequest::Replace {
             order: self.original,
             message,
-            options: Options { client_order_id: self.new.client_order_id, ..options },
+            options: Options {
+                client_order_id: self.new.client_order_id,
+                self_match: state.limits.self_match_of(new.conditions),
+                ..options
+            },
             conditions: new.conditions,
         })
     }
