@@ -15,7 +15,7 @@ pub enum DiskError {
     #[error(
         "logs.directory {} does not reach a disk (tmpfs, ramfs, an overlay on those, or a volatile \
          overlay), so a power cut would lose confirmed orders: choose a directory on a disk, or \
-         accept that loss with logs.durability = \"memory\"",
+         accept that loss with logs.durability = \"memory\" (for `init`, --durability memory)",
         directory.display()
     )]
     Logs {
@@ -29,6 +29,17 @@ pub enum DiskError {
         directory.display()
     )]
     Control {
+        /// The control file's directory.
+        directory: PathBuf,
+    },
+    /// As [`DiskError::Control`], for a lone node that would run there with less durability.
+    #[error(
+        "control.directory {} is on a volatile overlay, as in a throwaway container, so a power cut \
+         would lose confirmed orders: choose a directory on a disk, or accept that loss with \
+         logs.durability = \"memory\" (for `init`, --durability memory)",
+        directory.display()
+    )]
+    ControlOnOverlay {
         /// The control file's directory.
         directory: PathBuf,
     },
@@ -61,10 +72,12 @@ impl Config {
         let is_durable = self.logs().durability == Durability::Disk;
         // A lone node with "memory" promises nothing after a power cut. So a sandbox can run in a
         // throwaway container, whose only file system is a volatile overlay.
-        let must_be_synced = is_durable || self.cluster().is_some();
         let control = &self.control().directory;
-        if examine(control, if must_be_synced { is_volatile } else { is_in_memory })? {
+        if examine(control, if self.cluster().is_some() { is_volatile } else { is_in_memory })? {
             return Err(DiskError::Control { directory: control.clone() });
+        }
+        if is_durable && examine(control, is_volatile)? {
+            return Err(DiskError::ControlOnOverlay { directory: control.clone() });
         }
         let logs = &self.logs().directory;
         let are_volatile = examine(logs, is_volatile)?;

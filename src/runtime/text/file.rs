@@ -35,6 +35,10 @@ pub fn decode_as(bytes: &[u8], encoding: &'static Encoding) -> Result<String, St
     if let Some(offset) = text.find('\0') {
         return Err(zero_byte(line_of(offset)));
     }
+    if is_malformed && str::from_utf8(bytes).is_ok() {
+        let name = encoding.name();
+        return Err(format!("the file is UTF-8, not {name}: name no encoding"));
+    }
     if is_malformed {
         let offset = text.find(char::REPLACEMENT_CHARACTER).unwrap_or_default();
         return Err(malformed(line_of(offset), encoding.name()));
@@ -84,6 +88,12 @@ mod tests {
             assert_eq!(read(file.path()).unwrap(), text);
         }
         assert_eq!(decode_as(&little, encoding_rs::EUC_KR).unwrap(), text);
+    }
+
+    #[test]
+    fn a_file_in_utf_8_is_not_told_to_become_that() {
+        let error = decode_as("\u{c0bc}\u{c131}\u{c804}\n".as_bytes(), encoding_rs::EUC_KR);
+        assert_eq!(error.unwrap_err(), "the file is UTF-8, not EUC-KR: name no encoding");
     }
 
     #[test]

@@ -275,8 +275,15 @@ impl Desk {
         }
         if is_approved && case.proposed_by.to_lowercase() == person.name.to_lowercase() {
             let name = &person.name;
+            // Other actions need an approver whatever the settings say.
+            let key = if case.action.needs_approval() {
+                ""
+            } else {
+                ", or set desk.four_eyes_keys = false in node.toml"
+            };
             let message = format!(
-                "four-eyes approval: {name} is the proposer; another person must approve it"
+                "four-eyes approval: {name} is the proposer; another person must approve it. If \
+                 there is none, add one with `rialto desk person`{key}"
             );
             return Err(DeskError::Forbidden(message));
         }

@@ -6,6 +6,7 @@ use std::path::Path;
 use rialto_admin::market::{FRACTIONS_REMEDY, waiting_actions};
 use rialto_config::Config;
 use rialto_config::market::{Defined, Market, Outline};
+use rialto_config::venue::Program;
 use rialto_control_plane::market::{api_port, base, calendar};
 use rialto_node::checks::{Finding, Level, Question};
 use rialto_protocol::types::{FirmCode, SelfMatchKey};
@@ -59,6 +60,12 @@ pub(super) fn findings(config: &Config, node_file: &Path, defined: &Defined) -> 
                 add("actions", some(&actions), remedy);
             }
         }
+    }
+    // No warning, because a venue of one person cannot do otherwise.
+    if config.venue().is_some_and(|it| it.runs(Program::Desk) && !it.desk.four_eyes_keys) {
+        let text = "one person alone can give out a key that trades; desk.four_eyes_keys = true \
+                    asks for a second";
+        add("staff", text.to_owned(), None);
     }
     all.extend(api_firm(config, defined));
     all

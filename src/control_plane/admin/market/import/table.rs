@@ -255,6 +255,9 @@ pub(super) fn encoding(name: &str) -> Result<&'static Encoding, String> {
 
 fn decode(bytes: &[u8], options: &Options) -> Result<String, String> {
     rialto_text::file::decode_as(bytes, options.encoding.unwrap_or(UTF_8)).map_err(|why| {
+        if options.encoding.is_some() && str::from_utf8(bytes).is_ok() {
+            return why;
+        }
         format!("{why}, or name its encoding, as in --encoding cp949 or --encoding windows-1252")
     })
 }

@@ -54,7 +54,9 @@ fn a_trading_key_needs_two_people_where_the_desk_asks_for_it() {
     let pending = prints(&mut site.command("Di", &["actions"]));
     let revoked = format!("at the proposal: {}", old["shown"]["id"].as_str().unwrap());
     must_say(&pending, &["a trading key for account 1001, usable from 192.0.2.0/24", &revoked]);
-    site.refuses("Ann", &["approve", &number], "another person must approve it");
+    for words in ["another person must approve it", "rialto desk person", "four_eyes_keys"] {
+        site.refuses("Ann", &["approve", &number], words);
+    }
     assert_eq!(keys(1001), [limited]);
     let shown = &site.done("Di", &["approve", &number])["shown"];
     assert_eq!(shown["networks"], json!(["192.0.2.0/24"]));
