@@ -176,6 +176,9 @@ impl<T: Transport> Gateway<T> {
     #[inline]
     fn run_housekeeping(&mut self, now: Nanos) {
         self.keep_address();
+        if self.core.holds_logins {
+            self.hold_logins_if_overdue();
+        }
         if self.core.claim.is_some() {
             let heard = if self.is_lone() { Nanos::MAX } else { Nanos(self.quorum_heard) };
             self.core.judge_claim(self.tail.position(), heard);
@@ -230,8 +233,16 @@ impl<T: Transport> Gateway<T> {
         }
         self.transport.open()?;
         self.core.begin_to_serve();
-        self.set_closed(false);
+        self.hold_logins_if_overdue();
         Ok(true)
+    }
+
+    /// Holds brokers' logins while a day is overdue, because its end would cancel their orders.
+    #[cold]
+    fn hold_logins_if_overdue(&mut self) {
+        self.core.holds_logins = self.core.config.serves != PortKind::Admin
+            && self.progress.is_day_overdue.load(Ordering::Acquire);
+        self.set_closed(self.core.holds_logins);
     }
 
     /// Tells the sequencer whether brokers are unable to log in here. Their grace periods stand

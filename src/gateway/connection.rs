@@ -52,7 +52,7 @@ pub(super) enum LoginState {
     /// No login was accepted yet.
     None,
     /// The login is authorized but cannot be decided yet, because the port was taken over a moment
-    /// ago or earlier messages wait. It is tried again at `not_before`.
+    /// ago, earlier messages wait, or a day is overdue. It is tried again at `not_before`.
     Held { login: LoginRequest, not_before: Nanos },
     /// The `PortUp` command is on its way through the log.
     Sequencing { port: PortId, sequence: u64 },

@@ -70,6 +70,8 @@ pub(super) struct Core {
     pub(super) peers: Peers,
     pub(super) strangers: Strangers,
     pub(super) login_guard: LoginGuard,
+    /// Whether logins wait for the end or start of a day that was overdue when the term began.
+    pub(super) holds_logins: bool,
     /// The sessions' timers, by slot.
     timers: Wheel,
 
@@ -159,6 +161,7 @@ impl Core {
             strangers: Strangers::new(peers.slots()),
             peers,
             login_guard,
+            holds_logins: false,
             timers: Wheel::new(slots, Nanos::ZERO),
             arrivals: ArrivalQueue::new(slots),
             merge,

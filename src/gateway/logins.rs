@@ -30,6 +30,8 @@ const STOPPED_INTERVAL: Nanos = Nanos::SECOND;
 const DRAIN_TIME_MAX: Nanos = Nanos::from_secs(2);
 /// How often a waiting takeover checks whether those messages have been read.
 const DRAIN_INTERVAL: Nanos = Nanos::from_millis(1);
+/// How often a login that waits for an overdue day is tried again.
+const OVERDUE_INTERVAL: Nanos = Nanos::from_millis(20);
 
 /// A trading day that has ended, and whose streams can still be read.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -64,6 +66,9 @@ impl Core {
                 connection.socket.reject(Refusal::NoDay(None), transport);
             }
             return;
+        }
+        if self.holds_logins {
+            return self.put_off_login(slot, login, self.now.after(OVERDUE_INTERVAL), is_tcp);
         }
         if is_tcp && !is_operator && self.asks_for_day_before(port, login) {
             return self.read_ended_day(slot, port, EndedDay::Before, login.sequence, transport);
@@ -217,18 +222,28 @@ impl Core {
             }
             return false;
         }
+        self.put_off_login(slot, login, not_before, is_tcp || has_unread);
+        true
+    }
 
+    /// Tries a login again at `not_before`, or drops it unless it `keeps_slot`.
+    fn put_off_login(
+        &mut self,
+        slot: u32,
+        login: &LoginRequest,
+        not_before: Nanos,
+        keeps_slot: bool,
+    ) {
         if let Some(connection) = &mut self.connections[slot as usize] {
             connection.login = LoginState::Held { login: *login, not_before };
         }
-        if is_tcp || has_unread {
+        if keeps_slot {
             self.arm_timer(slot);
         } else {
             // A UDP peer repeats its login, so it needs no slot while it waits.
             self.counters.logins_dropped += 1;
             self.take_connection(slot);
         }
-        true
     }
 
     /// Hands a login to the sequencer, as a `PortUp` command.

@@ -192,11 +192,11 @@ pub enum NodeError {
     /// The identity of the exchange cannot be made or recorded.
     #[error("identity of the exchange: {0}")]
     Identity(#[source] io::Error),
-    /// The clock is further after the end of the log than the calendar explains.
+    /// The clock is further after the end of the log than a usual stop explains.
     #[error(
         "the log ends on {last}, but this host's clock shows {now}, later than any closure of the \
-         calendar explains. Log time never goes back, so nothing was written: correct the clock \
-         or, if it is right, {remedy}"
+         calendar explains, or without one over 30 days later. Log time never goes back, so \
+         nothing was written: correct the clock or, if it is right, {remedy}"
     )]
     ClockJump {
         /// The date of the last frame, in UTC.

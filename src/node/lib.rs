@@ -198,6 +198,7 @@ impl Node {
         let samples = std::mem::take(&mut stages.samples);
         let grace_ticks = stages.grace_ticks.take();
         let feed_ready = stages.feed_ready.take();
+        periodic.overdue_day.tell_gateways(Arc::clone(&stages.progress));
 
         // 3. Spawn their threads. A session id counts as used before a stage can send it, but not
         // earlier, so that a start that fails uses up none.
@@ -232,8 +233,8 @@ impl Node {
 
     /// Waits until the gateways serve and the feed is published, after each has read the earlier
     /// events and the start of this term. A node of a cluster is ready when it leads or follows a
-    /// leader, and the cluster has its market. Returns `false` if the node was told to stop, or if
-    /// a stage failed.
+    /// leader, and the cluster has its market. A leader also waits for the end of an overdue day.
+    /// Returns `false` if the node was told to stop, or if a stage failed.
     ///
     /// # Errors
     /// The event log or the control file cannot be used.
@@ -261,6 +262,9 @@ impl Node {
     }
 
     fn is_ready(&self) -> bool {
+        if self.periodic.overdue_day.holds_logins(self.periodic.term()) {
+            return false;
+        }
         match &self.periodic.role {
             None => self.pipeline.is_ready(),
             Some(role) => role.has_joined() && !self.periodic.awaits_first_day,

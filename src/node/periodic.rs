@@ -29,6 +29,7 @@ use crate::monitoring::pins::PinWatch;
 use crate::network::access::{AccessCounters, AccessFile};
 use crate::network::devices::Devices;
 use crate::startup::booted::Booted;
+use crate::startup::overdue_day::OverdueDay;
 use crate::storage::disk::DiskGuard;
 use crate::storage::durable::SharedControl;
 use crate::wiring::threads::Pipeline;
@@ -46,6 +47,7 @@ pub(crate) struct PeriodicWork {
     pub(crate) role: Option<Role>,
     /// Whether the node started with a market file, and no trading day has started yet.
     pub(crate) awaits_first_day: bool,
+    pub(crate) overdue_day: OverdueDay,
 
     // Operators and their files.
     pub(crate) requests: Queue,
@@ -122,6 +124,7 @@ impl PeriodicWork {
         Ok(Self {
             role: member.map(|member| member.role.clone()),
             awaits_first_day: has_market_file,
+            overdue_day: OverdueDay::new(config, engine.last_session()),
             requests: member.map_or_default(|member| member.requests.clone()),
             access,
             reload,
@@ -158,6 +161,7 @@ impl PeriodicWork {
         self.watch_pipeline(pipeline)?;
         // Before the proposals, which compare the log's state with the wanted one.
         self.follow_events()?;
+        self.overdue_day.poll(self.term());
         if let Some(switch) = &self.durability_switch {
             switch.set(self.sync_commits_from.is_some_and(|from| from <= Instant::now()));
         }
@@ -168,6 +172,11 @@ impl PeriodicWork {
         }
         self.handle_requests(&mut pipeline.proposals);
         Ok(())
+    }
+
+    /// The term that the node leads; 0 without a cluster.
+    pub(crate) fn term(&self) -> Option<u32> {
+        self.role.as_ref().map_or(Some(0), |role| Some(role.term()).filter(|term| *term != 0))
     }
 
     /// Publishes that the node serves, and its first health.
@@ -221,7 +230,7 @@ impl PeriodicWork {
     /// Lets each part check its subject and, if the node leads, propose the commands that the log
     /// lacks.
     fn propose(&mut self, proposals: &mut Producer) -> Result<(), NodeError> {
-        let leads = self.role.as_ref().is_none_or(|role| role.term() != 0);
+        let leads = self.term().is_some();
         self.disk.poll(leads, proposals);
         if let Some(key_ring) = &mut self.key_ring {
             key_ring.poll(leads, proposals);
@@ -269,6 +278,7 @@ impl PeriodicWork {
                 match Event::parse(record.lines) {
                     Ok(Event::DayStarted(day)) => {
                         self.awaits_first_day = false;
+                        self.overdue_day.note_day(day.session);
                         self.health.day_open = true;
                         self.sync_commits_from = None;
                         self.control.update(|state| {

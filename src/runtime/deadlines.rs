@@ -47,6 +47,8 @@ pub fn order_path_stall() -> Duration {
     Duration::from_millis(100 * u64::from(*FACTOR))
 }
 
+/// A new leader holds brokers' logins at most this long for the end or start of an overdue day.
+pub const OVERDUE_DAY: Deadline = Deadline(10);
 /// A day that the calendar starts later than this may have traded in a history that was lost.
 pub const DAY_START_DELAY: Deadline = Deadline(10);
 

@@ -8,7 +8,8 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use rialto::event_store::{Control, Reader};
-use rialto::types::SessionId;
+use rialto::types::{Date, SessionId};
+use rialto_runtime::agent::real_time;
 use rialto_site::{Broker, Logs, Node, Scratch, Setup, Site, rialto, succeeds};
 
 use crate::replay::{Replay, copy_files, read_log, replay, stop_and_replay};
@@ -43,6 +44,9 @@ pub(crate) fn site_of(format: &str) -> Site {
         fs::copy(from.join(name), &to).unwrap();
         fs::set_permissions(to, Permissions::from_mode(0o600)).unwrap();
     }
+    // These logs get older, and a start over 30 days after their end needs this.
+    let today = Date::of(real_time()).to_string();
+    succeeds(rialto().args(["cluster", "confirm-date", &today, "--config"]).arg(site.config()));
     site
 }
 

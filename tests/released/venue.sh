@@ -77,6 +77,8 @@ open-3() {
     tar --extract --no-same-owner --file "$packed"
     # A token expires after a day.
     sed -i 's/"expires":[0-9]*/"expires":99999999999/' 1/control/tokens/3
+    # The logs get older, and a start over 30 days after their end needs this.
+    for host in 1 2; do on $host cluster confirm-date "$(date -u +%F)"; done
     start 1
     start 2
     says "" join 3
@@ -86,7 +88,7 @@ open-3() {
     has_all 1
     has_all 3
     stop
-    "$rialto" restore backup --hosts 127.0.1.1 --directory /mnt/restored
+    "$rialto" restore backup --today "$(date -u +%F)" --hosts 127.0.1.1 --directory /mnt/restored
     start restored
     has_all restored
     stop

@@ -269,6 +269,18 @@ impl Market {
         self.calendar.as_ref()
     }
 
+    /// The time zone of its dates and times.
+    #[must_use]
+    pub const fn zone(&self) -> &Zone {
+        &self.zone
+    }
+
+    /// The latest close of a schedule, counted from the day's midnight.
+    #[must_use]
+    pub fn last_close(&self) -> Option<Nanos> {
+        self.schedules.iter().map(|schedule| schedule.close).max()
+    }
+
     /// The names of the ports, for which secrets are needed.
     pub fn port_names(&self) -> impl Iterator<Item = PortName> + '_ {
         self.ports.iter().map(|port| port.name)

@@ -151,6 +151,8 @@ pub struct Venue {
     pub kept_days: Option<(usize, PathBuf)>,
     /// The firms whose orders and executions the reporter stores; `None` for all.
     pub reported_firms: Option<Vec<String>>,
+    /// Whether a day without a calendar lasts until its third midnight, as in a sandbox.
+    pub has_long_days: bool,
     /// `[api]`.
     pub api: Api,
     /// `[fix]`.

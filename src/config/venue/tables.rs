@@ -31,6 +31,7 @@ pub(crate) struct VenueTable {
     directory: Option<PathBuf>,
     applications: Option<String>,
     pub(super) without: Vec<Program>,
+    long_days: bool,
 }
 
 #[derive(Debug, Default, Deserialize)]
@@ -257,6 +258,7 @@ impl Tables {
                 .unwrap_or_default()
                 .validate(source, file("reporter/report.db"))?,
             directory,
+            has_long_days: table.long_days,
             without: table.without,
             port_base: table.port_base,
             in_cluster: peer.is_some(),

@@ -152,7 +152,7 @@ impl Starting for StartingMember {
             first_image_source: if self.had_invalid_image { now.0.to_le_bytes()[2] } else { 0 },
             now: moment,
         })?;
-        let jump_limit = time_jump::limit(config, engine, node.log().chain().time, now);
+        let jump_limit = time_jump::limit(config, engine, node.log().chain().time);
         let mut peers = Peers::new(config, jump_limit, counters);
         peers.update_consensus(&mut node, moment.monotonic);
 

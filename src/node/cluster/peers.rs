@@ -219,7 +219,7 @@ impl Peers {
         let last = &self.last;
         if node.refuses_jump(now) && last.refuses_jump == 0 {
             warn!(
-                "the clock is further after the end of the log than the calendar explains, so this \
+                "the clock is further after the end of the log than a closure explains, so this \
                  node calls no election. If no host leads, correct the clocks or, if they are \
                  right, {CONFIRM}"
             );

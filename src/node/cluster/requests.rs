@@ -87,7 +87,7 @@ impl<L: FrameLog, C: Control> Context<'_, L, C> {
             },
             Request::Promote | Request::RecoverQuorum { .. } if node.refuses_jump(now) => {
                 Err(Refusal::other(format!(
-                    "the clock is further after the end of the log than the calendar explains: \
+                    "the clock is further after the end of the log than a closure explains: \
                      correct it or, if it is right, {CONFIRM}"
                 )))
             }

@@ -11,6 +11,7 @@ pub(crate) mod derived;
 pub(crate) mod first_commands;
 pub(crate) mod locks;
 pub(crate) mod logs;
+pub(crate) mod overdue_day;
 pub(crate) mod progress;
 pub(crate) mod rehearsal;
 pub(crate) mod restoring;

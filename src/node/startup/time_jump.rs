@@ -1,5 +1,6 @@
 //! Guards the log against a start with a wrong clock. Log time never goes back, so a jump that the
-//! calendar does not explain waits until an operator has confirmed the date.
+//! calendar does not explain, or without one a jump of over 30 days, waits until an operator has
+//! confirmed the date.
 
 use std::path::{Path, PathBuf};
 use std::{fs, io};
@@ -9,7 +10,6 @@ use rialto_consensus::JumpLimit;
 use rialto_control_plane::files::write_private;
 use rialto_engine::Engine;
 use rialto_protocol::types::{Date, Nanos};
-use tracing::warn;
 
 use crate::NodeError;
 use crate::administration::exchange::{calendar_in, rows_of};
@@ -17,8 +17,8 @@ use crate::startup::days::zone_in;
 
 /// A venue may be stopped this much longer than its longest closure.
 const MARGIN: Nanos = Nanos::from_secs(86_400);
-/// Without a calendar, a longer jump is logged: a weekend between two holidays.
-const USUAL_MAX: Nanos = Nanos::from_secs(5 * 86_400);
+/// The longest stop of a node without a calendar.
+const STOP_MAX: Nanos = Nanos::from_secs(30 * 86_400);
 /// The greatest difference between a time zone and UTC.
 const ZONE_MAX: Nanos = Nanos::from_secs(14 * 3_600);
 
@@ -48,20 +48,12 @@ pub fn confirm_date(config: &Config, today: Date, now: Nanos) -> io::Result<()> 
     write_private(&confirmation_file(config), format!("{}\n", now.0).as_bytes())
 }
 
-/// The limit for a log that ends at `last`. Without a calendar there is none, and a long jump to
-/// `now` is only logged.
-pub(crate) fn limit(config: &Config, engine: &Engine, last: Nanos, now: Nanos) -> JumpLimit {
-    let closure =
-        calendar_in(&rows_of(engine)).map(|it| it.longest_closure(last, &zone_in(engine)));
-    if closure.is_none() && last != Nanos::ZERO && now.since(last) > USUAL_MAX {
-        warn!(
-            log = %Date::of(last),
-            clock = %Date::of(now),
-            "the clock is far after the end of the log, and log time never goes back: with a \
-             [calendar] in a venue's market file, such a start waits for an operator"
-        );
-    }
-    let longest = closure.map(|closure| closure.after(MARGIN));
+/// The limit for a log that ends at `last`. An empty log has none.
+pub(crate) fn limit(config: &Config, engine: &Engine, last: Nanos) -> JumpLimit {
+    let longest = match calendar_in(&rows_of(engine)) {
+        Some(calendar) => Some(calendar.longest_closure(last, &zone_in(engine)).after(MARGIN)),
+        None => (last != Nanos::ZERO).then_some(STOP_MAX),
+    };
     JumpLimit { longest, confirmed: confirmed(&confirmation_file(config)) }
 }
 
@@ -72,7 +64,7 @@ pub(crate) fn check(
     (last, now): (Nanos, Nanos),
     remedy: &'static str,
 ) -> Result<(), NodeError> {
-    if limit(config, engine, last, now).allows(last, now) {
+    if limit(config, engine, last).allows(last, now) {
         return Ok(());
     }
     Err(NodeError::ClockJump { last: Date::of(last), now: Date::of(now), remedy })

@@ -71,6 +71,7 @@ pub(crate) struct Stages {
     pub(crate) grace_ticks: Option<Producer>,
     /// Set when the feed is published; `None` for an observer.
     pub(crate) feed_ready: Option<ReadyFlag>,
+    pub(crate) progress: Arc<Progress>,
 }
 
 /// An agent, and the name by which the placement assigns it to a thread.
@@ -148,7 +149,7 @@ pub(crate) fn wire(
         publishes: Publishes::InTerm(leadership.term()),
         ready: feed_ready.clone(),
         datagrams: datagrams_producer,
-        progress: signals.progress,
+        progress: Arc::clone(&signals.progress),
         published: counters.block(Stage::MarketData.name(), FeedCounters::NAMES),
     })?;
     let market_data = leadership.govern(market_data, AfterStall::Continue);
@@ -169,6 +170,7 @@ pub(crate) fn wire(
         samples: gateways.samples,
         grace_ticks: Some(grace_ticks_producer),
         feed_ready: Some(feed_ready),
+        progress: signals.progress,
     })
 }
 
@@ -188,7 +190,7 @@ pub(crate) fn wire_observer(mut booted: Booted) -> Stages {
         recovered: booted.engine,
         state_hashes: hashes_producer,
         alarm: signals.alarm,
-        progress: signals.progress,
+        progress: Arc::clone(&signals.progress),
         tracer: signals.tracer,
         published: booted.engine_counters,
         on_close: booted.on_close,
@@ -206,6 +208,7 @@ pub(crate) fn wire_observer(mut booted: Booted) -> Stages {
         samples: Vec::new(),
         grace_ticks: None,
         feed_ready: None,
+        progress: signals.progress,
     }
 }
 

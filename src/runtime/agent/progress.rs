@@ -1,6 +1,6 @@
 //! How far the stages of a node have come, for the gateways that must wait for them.
 
-use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
 
 use super::Watermarks;
 
@@ -19,6 +19,9 @@ pub struct Progress {
     pub quorum_heard: Mark,
     /// The number of the brokers' gateways that take no logins yet. Each counts itself.
     pub closed_gateways: AtomicUsize,
+    /// Whether a trading day is overdue to end or start. A gateway that begins to serve brokers
+    /// holds their logins until it is not.
+    pub is_day_overdue: AtomicBool,
     /// The watermarks of the brokers' gateways, in the order of the sequencer's first rings. Empty
     /// if there is only one such gateway.
     pub gateways: Box<[Watermarks]>,

@@ -68,7 +68,8 @@ impl Plan<'_> {
     }
 
     /// A node without snapshots, whose limits let one session send as fast as it can. It is
-    /// never started a second time, so no order waits for a disk.
+    /// never started a second time, so no order waits for a disk. Its day goes on at midnight, so
+    /// that a test can cross that.
     pub(super) fn node_file(&self, dir: &Path, control: &Path, programs: &[Program]) -> String {
         let Addresses { order_entry, ufo_port, admin, feed, source, requests, snapshots, api } =
             self.at;
@@ -84,7 +85,7 @@ impl Plan<'_> {
         let [secrets, keys, notice] =
             ["secrets", KEYS, NOTICE].map(|name| quoted(&dir.join(WEB_FOLDER).join(name)));
         format!(
-            "[venue]\nwithout = {without:?}\n\
+            "[venue]\nwithout = {without:?}\nlong_days = true\n\
              [node]\nname = \"local\"\nhost_checks = \"off\"\n\
              [logs]\ndurability = \"memory\"\n\
              command_segment_mib = {SEGMENT_MIB}\nevent_segment_mib = {SEGMENT_MIB}\n\

@@ -105,7 +105,7 @@ impl Change {
         let lines = match (market.calendar(), there) {
             (None, None) => return None,
             (Some(wanted), None) => vec![format!("+ calendar: {wanted}")],
-            (None, Some(there)) => vec![format!("- calendar: {there} -> days are started by hand")],
+            (None, Some(there)) => vec![format!("- calendar: {there} -> days end at midnight")],
             (Some(wanted), Some(there)) => {
                 for Calendar { opening_auction, open, closing_auction, close, group, .. } in
                     there.schedules(None)

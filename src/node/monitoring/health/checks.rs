@@ -291,7 +291,7 @@ fn leader(facts: &Facts) -> Option<Outcome> {
     Some(if leader == 0 && facts.is("replica.refuses_jump") {
         let remedy = "correct the clocks or, if they are right, run `rialto cluster confirm-date` \
                       with today's date";
-        failed("the clock is further after the end of the log than the calendar explains", remedy)
+        failed("the clock is further after the end of the log than a closure explains", remedy)
     } else if facts.is("replica.address_taken") {
         let remedy = "stop the venue that was given up; if that is the other, restart these hosts";
         failed("another venue answers at the service address", remedy)

@@ -1,6 +1,6 @@
 //! `rialto days`, a companion on every host of a venue. On the leader it ends and starts trading
-//! days and breaks by the calendar, and ends a day that has reached its limit. Everywhere it
-//! archives the days that have ended.
+//! days and breaks by the calendar, and without one at midnight. Everywhere it archives the days
+//! that have ended.
 
 mod archiver;
 mod breaks;
@@ -73,6 +73,8 @@ pub(crate) fn run(args: &Args) -> Result<(), Failure> {
         // Schedules run by log time, so the system's clock could end a day before its close.
         let (state, now) = events.poll_with_time()?;
         events.projection.failure.take().map_or(Ok(()), Err)?;
+        // A projection begins anew when the log is replaced.
+        events.projection.limit.keep_long_days(venue.has_long_days);
         let market = &events.projection;
         let seen = Seen {
             leads: plane.role().leads(),
@@ -84,6 +86,9 @@ pub(crate) fn run(args: &Args) -> Result<(), Failure> {
         let step = market.next(now);
         let planned = step.filter(|_| market.calendar.is_some());
         let numbers = [
+            // By these two, a node that begins to lead holds logins for an overdue day.
+            ("day_session", market.last.map_or(0, |day| day.session.text().parse().unwrap_or(0))),
+            ("day_step_s", market.next_of_days(now).map_or(0, |step| step.due().second())),
             ("calendar_due_s", planned.map_or(0, |step| step.due().second())),
             ("calendar_break", step.map_or(0, Step::break_code)),
             ("archive_failing_s", archiver.failing_since()),
@@ -160,15 +165,18 @@ impl Projection for Market {
                 let date = Date::from_number(day.date).expect("the engine takes no other");
                 self.last =
                     Some(LastDay { date, session: day.session, started: time, ended: None });
-                self.limit.learn_start(day, time);
+                self.limit.learn_start(day, date, time);
             }
             Event::DayEnded(ended) => {
-                self.limit.learn_end(ended, time);
+                self.limit.learn_end(ended, self.calendar.is_some(), time);
                 self.last = self.last.map(|last| LastDay { ended: Some(time), ..last });
                 self.days_ended += 1;
             }
             Event::TimeZoneSet(set) => match Zone::of_record(&set.name) {
-                Some(zone) => self.zone = zone,
+                Some(zone) => {
+                    self.limit.learn_zone(&zone, time);
+                    self.zone = zone;
+                }
                 None => {
                     self.failure = Some("this program does not know the market's time zone".into());
                 }
@@ -182,6 +190,7 @@ impl Projection for Market {
             Event::CalendarSet(set) => {
                 let times = [set.opening_auction, set.open, set.closing_auction, set.close];
                 self.schedules.insert(set.group, times);
+                self.limit.learn_close(set.close, time);
             }
             events! {
                 TermStarted TimePassed SystemMessage Refused VenueLimitsSet StateConfirmed
@@ -215,13 +224,18 @@ impl Market {
         let open = self.last.filter(|day| day.ended.is_none() && self.rules.halts_have_causes());
         let breaks =
             self.calendar.iter().zip(open).flat_map(|(it, day)| it.breaks_of(day.date, &self.zone));
-        let of_limit = self.limit.next(&self.zone, self.calendar.is_some());
-        let steps =
-            self.next_of_days(now).into_iter().chain(of_limit).chain(self.halt.next(breaks, now));
+        let steps = self.next_of_days(now).into_iter().chain(self.halt.next(breaks, now));
         steps.min_by_key(|step| step.due())
     }
 
+    /// The next end or start of a day.
     fn next_of_days(&self, now: Nanos) -> Option<Step> {
+        let has_schedules = self.schedules.values().any(|[.., close]| *close != Nanos::ZERO);
+        let of_limit = self.limit.next(&self.zone, self.calendar.is_some(), has_schedules);
+        self.next_of_calendar(now).into_iter().chain(of_limit).min_by_key(|step| step.due())
+    }
+
+    fn next_of_calendar(&self, now: Nanos) -> Option<Step> {
         let (calendar, last) = (self.calendar.as_ref()?, self.last?);
         let is_called_off = self.planned == Some(last.session) && !calendar.trades_on(last.date);
         if is_called_off && last.ended.is_none() {
@@ -273,7 +287,7 @@ impl Market {
                 if self.calendar.is_some() {
                     info!(session = %last.session, "the calendar has ended the day");
                 } else {
-                    info!(session = %last.session, "the day has ended at its third midnight");
+                    info!(session = %last.session, "the day has ended with its date");
                 }
             }
             Step::StartAfterLimit(due) => {

@@ -21,6 +21,8 @@ pub(super) const API_PORT: &str = "API";
 pub(super) struct MarketFile {
     pub(super) text: String,
     pub(super) api_firm: ApiFirm,
+    /// The local time and the zone at which a day ends; `None` if a calendar decides that.
+    pub(super) day_end: Option<String>,
     /// The ports that FIX sessions can use.
     sessions: Vec<String>,
 }
@@ -44,7 +46,8 @@ impl MarketFile {
     /// Reads and checks the file, and gives it the API's port. `firm` is `--api-firm`.
     pub(super) fn read(path: &Path, firm: Option<&str>) -> Result<Self, Failure> {
         // The file needs no administrative port: a venue has its own.
-        Market::load(path)?.defines_something()?;
+        let market = Market::load(path)?;
+        market.defines_something()?;
         let mut document: DocumentMut =
             rialto_text::file::read(path).map_err(named(path))?.parse()?;
         let takes_fix = |port: &&dyn TableLike| {
@@ -56,8 +59,16 @@ impl MarketFile {
         let sessions = ports.map(|port| text(port, "name").to_uppercase()).collect();
         let api_firm = ApiFirm::install(&mut document, firm)
             .map_err(|error| format!("{}: {error}", path.display()))?;
-        Ok(Self { text: document.to_string(), api_firm, sessions })
+        Ok(Self { text: document.to_string(), api_firm, day_end: day_end(&market), sessions })
     }
+}
+
+fn day_end(market: &Market) -> Option<String> {
+    const DAY_MINUTES: u64 = 24 * 60;
+    let close_minutes = market.last_close().map_or(0, |close| close.second() / 60);
+    let minutes = close_minutes.saturating_sub(DAY_MINUTES);
+    let zone = market.zone().name();
+    market.calendar().is_none().then(|| format!("{:02}:{:02} {zone}", minutes / 60, minutes % 60))
 }
 
 /// The text of `node.toml`.

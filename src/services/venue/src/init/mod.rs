@@ -9,7 +9,7 @@ mod sizing;
 use std::net::{Ipv4Addr, SocketAddrV4};
 use std::path::PathBuf;
 
-use rialto_config::venue::{Endpoint, Program};
+use rialto_config::venue::{Endpoint, Program, Venue};
 use rialto_config::{Config, Durability};
 use rialto_control_plane::exposure::ExposedGroup;
 use rialto_control_plane::founding::{SECRETS_FILE, STAFF, found, tokens};
@@ -140,6 +140,12 @@ pub(crate) fn run(args: &Args) -> Result<(), Failure> {
         let path = args.market.display();
         return Err(format!("{path}: {flaw}, or accept this with --unsafe-api-firm").into());
     }
+    let has_four_eyes = |venue: &Venue| venue.runs(Program::Desk) && venue.desk.four_eyes_keys;
+    if args.staff.len() < 2 && plan.config.venue().is_some_and(has_four_eyes) {
+        let why = "--staff has one name, but a second person must approve each key that can \
+                   trade: add a name, or set desk.four_eyes_keys = false in the file of --settings";
+        return Err(why.into());
+    }
     let founded = found(&args.place, &settings, &args.market, &file.text, &args.staff);
     let config = founded.map_err(|error| blame_settings(args, error))?;
     tell(args, &config, &file);
@@ -208,6 +214,14 @@ fn tell(args: &Args, config: &Config, market: &MarketFile) {
     say("Clients log in with these secrets. The venue cannot show them again. In production,\n\
          hand them to their owners, and then remove the files.");
     say(durability(config));
+    if let Some(day_end) =
+        market.day_end.as_ref().filter(|_| venue.runs(Program::Days) && !venue.has_long_days)
+    {
+        say(&format!(
+            "The market has no calendar, so each trading day ends at {day_end}, and the\n\
+             next begins at once. That cancels day orders, and ends the brokers' OUCH sessions."
+        ));
+    }
     if let Some(found) = rialto_node::check_file_system(config) {
         say(&format!("Note: {};\n{}.", found.text, found.remedy.unwrap_or_default()));
     }

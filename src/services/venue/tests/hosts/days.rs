@@ -17,7 +17,7 @@ use rialto_site::{
 };
 use serde_json::json;
 
-use crate::safeguards::ClockAhead;
+use crate::clock::TestClock;
 
 const HOUR: u64 = 3_600;
 const DAY: u64 = 24 * HOUR;
@@ -135,11 +135,12 @@ fn a_day_that_starts_again_from_last_nights_disk_image_has_another_session_id() 
     let shell =
         |script| succeeds(Command::new("sh").args(["-c", script]).current_dir(&venue.folder));
     shell("cp -a 1 image");
-    let ahead = ClockAhead::new(&venue);
+    let ahead = TestClock::new();
     let session_after = |seconds| {
-        ahead.set(seconds);
+        ahead.set_ahead(seconds);
         let log = venue.folder.join(format!("{seconds}.log"));
-        let mut node = Running::start(&mut ahead.command(&["run"]), &log).unwrap();
+        let mut run = venue.command(1, &["run"]);
+        let mut node = Running::start(run.envs(ahead.variables()), &log).unwrap();
         let session = venue.broker("ALFA01").client.session();
         node.stop();
         session
@@ -149,29 +150,6 @@ fn a_day_that_starts_again_from_last_nights_disk_image_has_another_session_id() 
     let restored = session_after(DAY + 60);
     assert!(lost < restored, "{lost} and {restored}");
     assert!(lost > clock.in_days(1).session(0) && restored < clock.in_days(2).session(0));
-}
-
-#[test]
-fn without_a_calendar_a_day_ends_at_its_third_midnight_and_the_next_starts() {
-    let clock = Clock::new();
-    let market = format!("time_zone = {:?}\n{SMALL_MARKET}", clock.zone.name());
-    let mut venue = Venue::start(&VenuePlan::new(1).only(&[Program::Days]).market(market));
-    assert_eq!(venue.broker("ALFA01").client.session(), clock.date.session(1));
-    venue.stop(1);
-    // A start that takes longer than these seconds finds the limit passed, with the same result.
-    let ahead = ClockAhead::new(&venue);
-    ahead.set(3 * DAY - clock.soon() - 3);
-    let log = venue.folder.join("ahead.log");
-    let mut node = Running::start(&mut ahead.command(&["run"]), &log).unwrap();
-
-    let manifest = format!("archive/{}/manifest.json", clock.date.session(1));
-    eventually("the day is archived", || venue.directory(1).join(&manifest).exists());
-    let mut alfa = venue.broker("ALFA01");
-    let session = alfa.client.session();
-    let date = clock.in_days(3).session(0)..clock.in_days(4).session(0);
-    assert!(date.contains(&session), "{session}");
-    alfa.bids(100, "ACME", "25.00");
-    node.stop();
 }
 
 /// Trades over OUCH, FIX and REST, and leaves an order of each open. The sessions stay connected.
@@ -262,7 +240,7 @@ fn a_day_that_an_operator_has_ended_stays_so_and_the_next_may_be_a_half_day() {
 
     apply(&venue, 1, &usual);
     eventually("the usual schedule is back", || !engine_has("~ schedule"));
-    must_say(&apply(&venue, 1, &plain), &["days are started by hand"]);
+    must_say(&apply(&venue, 1, &plain), &["days end at midnight"]);
     await_due(&venue, 1, 0);
 }
 

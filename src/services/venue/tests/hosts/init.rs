@@ -147,7 +147,7 @@ fn init_writes_short_files_keeps_secrets_private_and_says_what_comes_next() {
     assert!(text.lines().count() < 48 && !text.contains(first.to_str().unwrap()), "{text}");
     let config = Config::load(&first.join("node.toml")).unwrap();
     must_say(&text, &["election_ms = 500", "accounts = 32768", "connections_max = 60000"]);
-    must_say(&said, &["for the accounts of the firm RETL"]);
+    must_say(&said, &["for the accounts of the firm RETL", "ends at 00:00 UTC"]);
     assert!(config.venue().unwrap().desk.four_eyes_keys);
     let sessions = &config.venue().unwrap().fix.sessions;
     assert_eq!(sessions.iter().map(|s| &s.comp_id).collect::<Vec<_>>(), ["ALFA01", "BETA01"]);
@@ -221,6 +221,7 @@ fn bad_input_gets_a_clear_error_and_changes_nothing() {
         ("--api-firm ALFA", "also has the port ALFA01"),
         ("--api-firm XRLT", "--unsafe-api-firm"),
         ("--staff ann,Ann", "--staff has ann twice"),
+        ("--staff ann", "add a name, or set desk.four_eyes_keys = false"),
         ("--port-base 80", "venue.port_base = 80"),
         ("--settings small.toml", "capacity.ports = 2"),
         ("--settings none.toml", "none.toml: No such file"),
@@ -302,4 +303,11 @@ fn init_recommends_xfs_only_for_logs_on_a_file_system_with_drawbacks() {
         let has_drawback = ["ext", "btrfs", "zfs", "nfs"].iter().any(|it| kind.starts_with(it));
         assert_eq!(said.contains("put logs.directory on XFS"), has_drawback, "{said}");
     }
+}
+
+#[test]
+fn init_names_the_end_of_a_day_that_closes_after_midnight() {
+    let schedule = "[[schedule]]\nopen = '17:00:00'\nclose = '26:30:00'";
+    let folder = with_market(&format!("time_zone = 'Asia/Seoul'\n{SMALL_MARKET}\n{schedule}"));
+    must_say(&succeeds(&mut init(&folder, "--directory venue")), &["ends at 02:30 Asia/Seoul"]);
 }

@@ -4,6 +4,7 @@
 mod backup;
 mod brokers;
 mod capacity;
+mod clock;
 mod confinement;
 mod crashes;
 mod days;
@@ -11,6 +12,7 @@ mod init;
 mod joining;
 mod link;
 mod members;
+mod midnight;
 mod namespaces;
 mod old_days;
 mod one_machine;

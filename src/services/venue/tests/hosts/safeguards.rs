@@ -12,51 +12,43 @@ use rialto_site::{
     succeeds,
 };
 
-/// A library that sets the system's clock ahead by the seconds in a file.
-const AHEAD: &str = include_str!("../../../../tools/lab/checker/src/clock.c");
+use crate::clock::TestClock;
 
-/// Runs commands of host 1 with a clock that is ahead.
-pub(crate) struct ClockAhead<'a>(&'a Venue);
+#[test]
+fn a_start_long_after_the_log_waits_until_an_operator_confirms_the_date() {
+    let calendar = "[calendar]\nhours = ['07:00:00-17:00:00']";
+    // The first stop is one that needs no confirmation.
+    for (calendar, usual_days, days) in [(calendar, 2, 400), ("", 29, 60)] {
+        let clock = TestClock::new();
+        let plan = VenuePlan::new(1).only(&[]).market(format!("{SMALL_MARKET}\n{calendar}"));
+        let mut venue = Venue::start(&plan.environment(clock.variables()));
+        venue.stop(1);
+        clock.set_ahead(usual_days * 86_400);
+        venue.open(1, &[]).unwrap();
+        venue.stop(1);
 
-impl<'a> ClockAhead<'a> {
-    pub(crate) fn new(venue: &'a Venue) -> Self {
-        let source = venue.folder.file("ahead.c");
-        fs::write(&source, AHEAD).unwrap();
-        let library = venue.folder.file("ahead.so");
-        succeeds(Command::new("cc").args(["-shared", "-fPIC", "-o", &library, &source]));
-        Self(venue)
-    }
-
-    pub(crate) fn set(&self, seconds: u64) {
-        fs::write(self.0.folder.file("offset"), seconds.to_ne_bytes()).unwrap();
-    }
-
-    pub(crate) fn command(&self, arguments: &[&str]) -> Command {
-        let mut command = self.0.command(1, arguments);
-        command.env("LD_PRELOAD", self.0.folder.file("ahead.so"));
-        command.env("CLOCK_OFFSET", self.0.folder.file("offset"));
-        command
+        clock.set_ahead(days * 86_400);
+        let [today, later] = [0, days]
+            .map(|days| Date::of(real_time().after(Nanos::from_secs(days * 86_400))).to_string());
+        let confirm = |date| venue.command(1, &["cluster", "confirm-date", date]);
+        must_say(&fails(&mut confirm(&today)), &["correct the clock"]);
+        // The second start would pass if the first had written its time.
+        for _ in 0..2 {
+            let said = fails(&mut venue.command(1, &["run"]));
+            must_say(&said, &["nothing was written", "confirm-date"]);
+        }
+        succeeds(&mut confirm(&later));
+        venue.open(1, &[]).unwrap();
     }
 }
 
 #[test]
-fn a_start_long_after_the_log_waits_until_an_operator_confirms_the_date() {
-    let market = include_str!("../../../../../hwconfig/market-small.toml");
-    let market = format!("{market}\n[calendar]\nhours = ['07:00:00-17:00:00']\n");
-    let mut venue = Venue::start(&VenuePlan::new(1).only(&[]).market(market));
-    venue.stop(1);
-    let clock = ClockAhead::new(&venue);
-    clock.set(400 * 86_400);
-    let ahead = |arguments: &[&str]| clock.command(arguments);
-    let [today, later] = [0, 400]
-        .map(|days| Date::of(real_time().after(Nanos::from_secs(days * 86_400))).to_string());
-    must_say(&fails(&mut ahead(&["cluster", "confirm-date", &today])), &["correct the clock"]);
-    // The second start would pass if the first had written its time.
-    for _ in 0..2 {
-        must_say(&fails(&mut ahead(&["run"])), &["nothing was written", "confirm-date"]);
-    }
-    succeeds(&mut ahead(&["cluster", "confirm-date", &later]));
-    Running::start(&mut ahead(&["run"]), &venue.folder.join("later.log")).unwrap().stop();
+fn the_doctor_names_a_venue_without_four_eyes_for_keys() {
+    let plan = VenuePlan::new(1).only(&[Program::Desk]).init_arguments(&["--staff", "owner"]);
+    let venue = Venue::start(&plan.settings("desk.four_eyes_keys = false"));
+    must_say(&venue.run(1, &["doctor"]).1, &["ok       staff", "desk.four_eyes_keys"]);
+    venue.configure(1, "desk.four_eyes_keys = true");
+    assert!(!venue.run(1, &["doctor"]).1.contains("four_eyes_keys"));
 }
 
 #[test]

@@ -63,6 +63,7 @@ pub struct VenuePlan {
     has_cluster_port: bool,
     pub(crate) init_arguments: Vec<String>,
     pub(crate) run_arguments: Vec<String>,
+    pub(crate) environment: Vec<(String, String)>,
     pub(crate) program: Option<PathBuf>,
     /// Whether `program` is that of an earlier release.
     pub(crate) is_released: bool,
@@ -160,6 +161,13 @@ impl VenuePlan {
     #[must_use]
     pub fn init_arguments(mut self, arguments: &[&str]) -> Self {
         self.init_arguments.extend(arguments.iter().map(|&argument| argument.to_owned()));
+        self
+    }
+
+    /// Gives the nodes and the operators' commands these variables.
+    #[must_use]
+    pub fn environment(mut self, variables: impl IntoIterator<Item = (String, String)>) -> Self {
+        self.environment.extend(variables);
         self
     }
 

@@ -379,6 +379,7 @@ impl Venue {
             _ => rialto(),
         };
         command.args(arguments).env(CONFIG_VARIABLE, self.config_file(host));
+        command.envs(self.plan.environment.iter().cloned());
         command
     }
 
