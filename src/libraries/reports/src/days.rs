@@ -1,12 +1,18 @@
 //! The trading days of a database. A day is a session, so a date may have several. The events
 //! between two days belong to the later one.
 
-use rialto_protocol::types::Date;
+use rialto_protocol::types::{Date, Nanos};
 
 use crate::ReportError;
 use crate::question::{Filter, Span};
 use crate::rows::{CoverageRow, DayRow};
 use crate::store::Store;
+
+/// A day that ends at most this long after a midnight has not reached the next date. The venue
+/// ends it a moment after the time.
+const LATE_END: Nanos = Nanos::from_secs(60);
+const HOUR_S: i64 = 3_600;
+const DAY_S: i64 = 24 * HOUR_S;
 
 /// A day that has begun.
 #[derive(Clone, Copy, Debug, Default)]
@@ -117,6 +123,38 @@ impl Days {
         Some(days.reduce(Span::up_to).unwrap_or(Span::NONE))
     }
 
+    /// The time at which `date` began, if the day of an earlier date was open then.
+    pub(crate) fn midnight_within(&self, number: i64, date: Date) -> Option<Nanos> {
+        let row = self.row(number).filter(|row| row.date < date.number())?;
+        // If the clocks go back during a day, only the next day's midnight shows that.
+        let by_next = self.row(number + 1).map(|next| midnight_by(next, date));
+        let midnight = midnight_by(row, date).max(by_next.unwrap_or_default());
+        (row.end_sequence == 0 || row.end_time > midnight.after(LATE_END)).then_some(midnight)
+    }
+
+    /// The days of earlier dates that were open on `date`.
+    pub(crate) fn reaching(&self, date: Date) -> impl Iterator<Item = Day> {
+        self.all().filter(move |day| self.midnight_within(day.number, date).is_some())
+    }
+
+    /// As [`Days::span`], with the days that reach into the filter's dates.
+    pub(crate) fn span_by_time(&self, filter: &Filter) -> Option<Span> {
+        let own = self.span(filter)?;
+        let earlier = filter.from.into_iter().flat_map(|from| self.reaching(from));
+        let all = earlier.map(|day| day.span()).chain((own != Span::NONE).then_some(own));
+        Some(all.reduce(Span::up_to).unwrap_or(Span::NONE))
+    }
+
+    /// Whether an event of this day happened on one of the filter's dates, by its `time`. The day
+    /// must not be of a later date.
+    pub(crate) fn is_on_dates(&self, number: i64, time: Nanos, filter: &Filter) -> bool {
+        let has_begun = |date: Date| {
+            self.get(number).date >= date.number()
+                || self.midnight_within(number, date).is_some_and(|midnight| time >= midnight)
+        };
+        filter.from.is_none_or(has_begun) && !filter.to.map(date_after).is_some_and(has_begun)
+    }
+
     /// The single days of a span. The present one has all later events.
     pub(crate) fn split(&self, span: Span) -> Vec<Span> {
         let present = self.get(self.after(|_| true)).span().up_to(Span::ALL);
@@ -124,4 +162,19 @@ impl Days {
         let within = all.filter(|day| (span.days.0..=span.days.1).contains(&day.days.0));
         within.map(|day| Span { days: (day.days.0, day.days.1.min(span.days.1)), ..day }).collect()
     }
+}
+
+pub(crate) fn date_after(date: Date) -> Date {
+    Date::of(date.midnight().after(Nanos::from_secs(DAY_S.cast_unsigned())))
+}
+
+/// The midnight of `date` at a day's offset from UTC. The database has no time zone.
+fn midnight_by(row: &DayRow, date: Date) -> Nanos {
+    let in_utc = Date::from_number(row.date).map_or(row.midnight, Date::midnight);
+    let mut offset = row.midnight.second().cast_signed() - in_utc.second().cast_signed();
+    // A day that continues long after a loss counts its times from a later midnight.
+    if offset.abs() > 15 * HOUR_S {
+        offset = (offset + DAY_S / 2).rem_euclid(DAY_S) - DAY_S / 2;
+    }
+    Nanos::from_secs(date.midnight().second().saturating_add_signed(offset))
 }

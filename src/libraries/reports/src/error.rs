@@ -106,6 +106,17 @@ pub enum ReportError {
     /// There is no database.
     #[error("{0}: no database here; rialto report run makes it")]
     NoDatabase(Location),
+    /// This user cannot tell whether there is a database.
+    #[error("{database}: {source}; check the path, or run this as root or as the database's owner")]
+    Unreachable {
+        /// The database.
+        database: Location,
+        /// The error of the operating system.
+        source: io::Error,
+    },
+    /// An export of a date without a session would be empty, although there was trading on it.
+    #[error("{0}, and that date has no session of its own: export --date {date}", date = .0.date)]
+    InnerDate(crate::LongDay),
     /// The database has tables of another program.
     #[error(
         "{0}: holds something else than a reporter's tables; nothing was written: give it \

@@ -23,7 +23,7 @@ use crate::batch::Batch;
 use crate::days::{Day, Days};
 use crate::rows::AmendmentRow;
 use crate::store::Store;
-use crate::{Location, ReportError};
+use crate::{Location, LongDay, ReportError};
 
 /// The ends of the files' names.
 const WHOLE: &str = "jsonl";
@@ -45,8 +45,9 @@ pub struct Exported {
 /// The caller must have found no [incompleteness](crate::Reports::incompleteness).
 ///
 /// # Errors
-/// [`ReportError::BrokenChain`] if the events of an order have a gap, and errors of the database,
-/// the archive and the operating system. Then no file is changed.
+/// [`ReportError::BrokenChain`] if the events of an order have a gap, [`ReportError::InnerDate`]
+/// if an earlier day has all of the date's trading, and errors of the database, the archive and the
+/// operating system. Then no file is changed.
 pub fn export_day(
     database: &Location,
     archive: Option<&Path>,
@@ -98,6 +99,11 @@ struct Output {
 
 impl Export<'_> {
     fn run(&self, store: &mut Store, extension: &str) -> Result<Vec<Exported>, ReportError> {
+        if self.days.is_empty()
+            && let Some(day) = LongDay::find(store, self.all, self.date)?
+        {
+            return Err(ReportError::InnerDate(day));
+        }
         let directory = self.directory;
         let existed = directory.exists();
         create_directory(directory).map_err(ReportError::io("create", directory))?;

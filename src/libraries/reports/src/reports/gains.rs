@@ -3,6 +3,8 @@
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
 
+use rialto_protocol::types::Nanos;
+
 use super::Reports;
 use super::holdings::Holdings;
 use crate::ReportError;
@@ -31,7 +33,8 @@ const FROM_TRADES: &str = "(
 
 impl Reports {
     /// The realised gains of accounts, for tax. Shares bought first are sold first. The dates of
-    /// the filter are those of the sales, or of the purchases that close short sales.
+    /// the filter are those of the sales, or of the purchases that close short sales. Their time
+    /// decides, also if their trading day began on an earlier date.
     ///
     /// The exchange does not know the cost of deposited shares. Their `cost` and `gain` are the
     /// text `unknown`, and `bought` is the time of the deposit. Cash from a corporate action has no
@@ -41,7 +44,7 @@ impl Reports {
     /// Errors of the database and of `see`.
     pub fn gains(&mut self, filter: &Filter, see: See<'_>) -> Result<Columns, ReportError> {
         let days = Days::read_for(&mut self.database, filter)?;
-        let span = days.span(filter).unwrap_or(Span::ALL);
+        let span = days.span_by_time(filter).unwrap_or(Span::ALL);
         let closed = days.closed_before(span.days.0);
         let columns = Columns::of(&[
             "account",
@@ -59,7 +62,8 @@ impl Reports {
         let mut holdings = Holdings::after(closed.number);
         self.movements_with_store(filter, closed, span, |row, store| {
             let gains = holdings.apply(row, store)?;
-            if row.integer("day") < span.days.0 {
+            let (day, time) = (row.integer("day"), Nanos(row.integer("time").cast_unsigned()));
+            if day < span.days.0 || !days.is_on_dates(day, time, filter) {
                 return Ok(());
             }
             for gain in gains {

@@ -19,7 +19,7 @@ use crate::days::Days;
 use crate::load::UNFINISHED;
 use crate::question::{Filter, Question, Search, Span, Statement};
 use crate::store::{See, Store};
-use crate::{Location, ReportError};
+use crate::{Location, LongDay, ReportError};
 
 /// The database of a reporter, opened for queries. The reporter may write to it meanwhile.
 #[derive(Debug)]
@@ -62,6 +62,15 @@ impl Reports {
         };
         let time = crate::answer::moment(self.reached()?.1);
         Ok(Some(format!("{lacks}; this answer has the events up to {time}")))
+    }
+
+    /// The day of an earlier date that has orders or trades of `date`, if there is one.
+    ///
+    /// # Errors
+    /// Errors of the database.
+    pub fn long_day(&mut self, date: Date) -> Result<Option<LongDay>, ReportError> {
+        let days = Days::read(&mut self.database)?;
+        LongDay::find(&mut self.database, &days, date)
     }
 
     /// Answers a query: passes each row to `see`, and keeps at most the filter's limit in memory.

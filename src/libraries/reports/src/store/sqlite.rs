@@ -46,7 +46,8 @@ impl Sqlite {
     }
 
     pub(super) fn open_to_read(path: &Path, location: &Location) -> Result<Self, ReportError> {
-        if !path.exists() {
+        let unreachable = |source| ReportError::Unreachable { database: location.clone(), source };
+        if !path.try_exists().map_err(unreachable)? {
             return Err(ReportError::NoDatabase(location.clone()));
         }
         let failed = ReportError::sqlite(location);

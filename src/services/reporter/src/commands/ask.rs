@@ -265,10 +265,12 @@ pub(crate) fn regulators(args: &RegulatorsArgs) -> Result<ExitCode, ReportError>
     let database = &database.location()?;
     become_owner_of(database);
     let filter = Filter { from: Some(*date), to: Some(*date), ..Filter::default() };
-    let is_whole = completeness.check(&mut Reports::open(database)?, database, &filter)?;
+    let mut reports = Reports::open(database)?;
+    let is_whole = completeness.check(&mut reports, database, &filter)?;
     let export = if is_whole { export_day } else { export_partial_day };
     match export(database, archive.as_deref(), *date, out) {
         Ok(files) => {
+            tell_long_day(&mut reports, &filter)?;
             for Exported { path, events } in files {
                 write_value(&format_args!("{}: {events} events", path.display()), false)?;
             }
@@ -312,8 +314,19 @@ impl Source {
         } else if let Some(why) = reports.shortfall(filter, is_behind(&database))? {
             say(&format!("{database} {why}"));
         }
+        tell_long_day(&mut reports, filter)?;
         Ok((reports, Output::new(self.format)))
     }
+}
+
+/// Says so if an answer lacks a part of its first date, because it goes by trading days.
+fn tell_long_day(reports: &mut Reports, filter: &Filter) -> Result<(), ReportError> {
+    if let Some(date) = filter.from
+        && let Some(day) = reports.long_day(date)?
+    {
+        say(&format!("{day}, which this answer leaves out"));
+    }
+    Ok(())
 }
 
 impl Days {

@@ -84,3 +84,39 @@ fn a_date_without_trading_is_whole_once_it_is_over() {
     catch_up(&scratch, &scratch.sqlite());
     must_end(&report(&scratch, HOLIDAY), 0, "20261124_Trade.jsonl: 0 events");
 }
+
+#[test]
+fn a_day_of_several_dates_is_taxed_by_time_and_no_export_denies_its_trades() {
+    let (scratch, mut exchange) = new_exchange();
+    trade_in_a_new_session(&mut exchange);
+    // The 24th has a sale, the 25th has none, and the 26th has one in each of two days.
+    for (number, dates) in [(2, 1), (3, 2)] {
+        (0..dates).for_each(|_| exchange.next_date());
+        exchange.sell(ALFA, number, &format!("{number} ACME 250000"));
+        exchange.buy(BETA, number, &format!("{number} ACME 250000"));
+    }
+    exchange.give(&day_end());
+    trade_in_a_new_session(&mut exchange);
+    exchange.give(&day_end());
+    catch_up(&scratch, &scratch.sqlite());
+
+    let shares_sold = |dates: &str| {
+        let (code, csv) = report(&scratch, &format!("tax {dates} --format csv --logs logs"));
+        assert_eq!(code, Some(0), "{csv}");
+        let rows = csv.lines().skip(1);
+        rows.map(|row| row.split(',').nth(2).unwrap().to_owned()).collect::<Vec<_>>()
+    };
+    assert_eq!(shares_sold("--to 2026-11-23"), ["10"]);
+    assert_eq!(shares_sold("--from 2026-11-24 --to 2026-11-25"), ["2"]);
+    assert_eq!(shares_sold("--from 2026-11-25"), ["3", "10"]);
+
+    let export =
+        |date| report(&scratch, &format!("regulators --date {date} --out out --logs logs"));
+    must_end(&export("2026-11-24"), 1, "export --date 2026-11-23");
+    assert_eq!(trades(&scratch, "20261124_Trade.jsonl"), None);
+    must_end(&export("2026-11-23"), 0, "20261123_Trade.jsonl: 3 events");
+    must_end(&export("2026-11-25"), 0, "20261125_Trade.jsonl: 0 events");
+    let note = "are in the trading day 2026-11-23, session 2611230001";
+    must_end(&export("2026-11-26"), 0, note);
+    must_end(&report(&scratch, "trades --from 2026-11-24 --to 2026-11-24"), 0, note);
+}

@@ -115,6 +115,9 @@ fn bad_input_is_refused_with_its_remedy_and_changes_nothing() {
     must_end(&once(&scratch, &file), 1, "No such file");
     let ended = exit_of(program().args(["trades", "--database", "/nowhere/report.db"]));
     must_end(&ended, 1, "no database here; rialto report run makes it");
+    // Root may search every directory, so another error stands in for a lack of permission.
+    let ended = exit_of(program().args(["trades", "--database", "/dev/null/report.db"]));
+    must_end(&ended, 1, "Not a directory");
 
     let mut exchange = Exchange::new(&scratch.logs());
     eventful_day(&mut exchange, 10);
