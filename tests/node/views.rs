@@ -29,6 +29,8 @@ fn book_candles_and_trades_can_be_read_while_the_node_runs_and_after_it_stopped(
             (&60.into(), &Value::Array(vec![]))
         );
         assert_eq!(book["day"]["volume"], 40);
+        assert_eq!(book["stopped"], !is_running);
+        assert_eq!(ask(&node, &["book", "ACME"]).starts_with("ACME: trading"), is_running);
         let candle = json(&ask(&node, &["candles", "ACME", "--resolution", "1h", "--json"]));
         assert_eq!((&candle["close"], &candle["volume"]), (&"25.0000".into(), &40.into()));
         let trades = ask(&node, &["trades", "ACME", "--csv"]);

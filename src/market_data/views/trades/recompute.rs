@@ -9,8 +9,8 @@
 use std::collections::{HashMap, VecDeque};
 
 use rialto_event_store::{Reader, StoreError};
-use rialto_protocol::types::event::{DayEnded, Event};
-use rialto_protocol::types::{InstrumentId, MatchNumber, Nanos, Price, Record as _};
+use rialto_protocol::types::event::{DayEnded, Event, Executed};
+use rialto_protocol::types::{InstrumentId, MatchNumber, Nanos, Position, Price, Record as _};
 
 use super::candle::{Candle, Resolution, join_all};
 use super::history::PastDay;
@@ -115,6 +115,34 @@ impl Trade {
         let amended = read_amendments(events)?;
         for trade in trades {
             *trade = as_it_stands(*trade, &amended);
+        }
+        Ok(())
+    }
+
+    /// Passes an instrument's trades from the reader's position up to `end` to `see`, oldest
+    /// first. It keeps only the busts and corrections in memory.
+    ///
+    /// # Errors
+    /// If the log cannot be read, or `see` fails.
+    #[doc(hidden)]
+    pub fn for_each<E: From<StoreError>>(
+        id: InstrumentId,
+        mut events: Reader,
+        end: Position,
+        mut see: impl FnMut(Self) -> Result<(), E>,
+    ) -> Result<(), E> {
+        let amended = read_amendments(&mut events.clone())?;
+        while events.position() < end
+            && let Some(frame) = events.next_frame()?
+        {
+            for record in frame.records().map_while(Result::ok) {
+                let executed = Executed::view(record.lines).filter(|it| it.header.instrument == id);
+                let trade =
+                    executed.and_then(|it| Self::of(it, record.sequence, frame.header.time));
+                if let Some(trade) = trade {
+                    see(as_it_stands(trade, &amended))?;
+                }
+            }
         }
         Ok(())
     }

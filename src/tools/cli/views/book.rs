@@ -15,7 +15,7 @@ use rialto_protocol::types::{Nanos, Symbol};
 use serde_json::{Value, json};
 
 use super::show::{average, iso, moment, price, state};
-use super::{NodeArgs, find, follow, only, symbol};
+use super::{NodeArgs, begin, catch_up, find, only, symbol};
 use crate::{CliError, quiet_end};
 
 /// Arguments of `rialto book`.
@@ -46,7 +46,6 @@ pub struct Args {
 
 /// Interval between two checks for new events.
 const INTERVAL: Duration = Duration::from_millis(100);
-const FRAMES_MAX: usize = 1_024;
 /// Escape sequence that moves the cursor of a terminal to its first line and clears the screen.
 const AGAIN: &str = "\x1b[H\x1b[J";
 
@@ -56,17 +55,21 @@ const AGAIN: &str = "\x1b[H\x1b[J";
 /// There is no such instrument, the log cannot be read, or standard output cannot be written. A
 /// closed pipe is not an error.
 pub fn run(args: &Args) -> Result<(), CliError> {
-    let mut follower = follow(&args.node, only(args.symbol, 0, Nanos::MAX), true)?;
+    let mut follower = begin(&args.node, only(args.symbol, 0, Nanos::MAX), true)?;
     quiet_end(print(args, &mut follower))
 }
 
 fn print(args: &Args, follower: &mut Follower) -> Result<(), CliError> {
     let mut out = io::stdout().lock();
     let redraws = args.watch && !args.json && out.is_terminal();
-    let (mut before, mut writer) = (String::new(), WriterState::Lives);
+    let mut before = String::new();
     loop {
+        // The writer's state is read before the new events, so that the last events of a stopped
+        // node are not missed.
+        let is_stopped = follower.events().writer()? != WriterState::Lives;
+        catch_up(follower)?;
         let instrument = find(follower, args.symbol)?;
-        let book = Book::new(follower, instrument, args.depth.into());
+        let book = Book { is_stopped, ..Book::new(follower, instrument, args.depth.into()) };
         let text = if args.json { format!("{}\n", book.json()) } else { book.to_string() };
         if text != before {
             let again = if redraws { AGAIN } else { "" };
@@ -74,14 +77,10 @@ fn print(args: &Args, follower: &mut Follower) -> Result<(), CliError> {
             out.flush()?;
             before = text;
         }
-        if !args.watch || writer != WriterState::Lives {
+        if !args.watch || is_stopped {
             return Ok(());
         }
         thread::sleep(INTERVAL);
-        // The writer's state is read before the new events, so that the last events of a stopped
-        // node are not missed.
-        writer = follower.events().writer()?;
-        while follower.follow(FRAMES_MAX)? > 0 {}
     }
 }
 
@@ -92,6 +91,8 @@ pub(super) struct Book<'a> {
     day: Option<&'a Day>,
     bids: Vec<LevelView>,
     asks: Vec<LevelView>,
+    /// Whether no node writes the log, so that the book is only its last state.
+    is_stopped: bool,
 }
 
 impl<'a> Book<'a> {
@@ -104,6 +105,7 @@ impl<'a> Book<'a> {
             day: view.day(),
             bids: levels(BookSide::Bids),
             asks: levels(BookSide::Asks),
+            is_stopped: false,
         }
     }
 
@@ -123,6 +125,7 @@ impl<'a> Book<'a> {
             "symbol": instrument.symbol().text(),
             "session": self.day.map(|day| day.session.text()),
             "ended": self.day.is_some_and(|day| day.is_over),
+            "stopped": self.is_stopped,
             "feed_sequence": instrument.feed_sequence,
             "state": state(instrument),
             "bids": bids.iter().map(level).collect::<Vec<_>>(),
@@ -172,7 +175,8 @@ impl fmt::Display for Book<'_> {
         let decimals = instrument.price_decimals();
         let is_over = self.day.is_some_and(|day| day.is_over);
         let end = if is_over { "; the trading day is over" } else { "" };
-        writeln!(f, "{}: {}{end}", instrument.symbol(), state(instrument))?;
+        let stop = if self.is_stopped { "the node has stopped; its last state: " } else { "" };
+        writeln!(f, "{}: {stop}{}{end}", instrument.symbol(), state(instrument))?;
         if let Some(told) = &instrument.indication {
             writeln!(f, "{}", auction(&told.event, decimals))?;
         }

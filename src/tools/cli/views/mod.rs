@@ -50,7 +50,8 @@ impl NodeArgs {
             Some(logs) => logs.join("events"),
             None => Config::load(&rialto_config::locate(self.config.as_deref())?)?.logs().events(),
         };
-        if !path.is_dir() {
+        // A directory that this user may not read fails below, with that reason.
+        if !path.is_dir() && path.try_exists().is_ok() {
             return Err(ViewsError::NoLog(path).into());
         }
         let mut progress = Progress::new("checking");

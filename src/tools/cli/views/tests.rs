@@ -50,6 +50,14 @@ fn written(write: impl FnOnce(&mut Vec<u8>) -> std::io::Result<()>) -> String {
     String::from_utf8(out).unwrap()
 }
 
+/// Without `--last` the trades are read in another way, which must give the same rows.
+fn must_write_all_as_the_last(log: &EventLog) {
+    let (node, symbol, mut all) = (node(log), named("ACME"), Vec::new());
+    trades::write_all(&node, symbol, Form::Csv, &mut all).unwrap();
+    let last = trades::of_today(&node, symbol, 9).unwrap().trades;
+    assert_eq!(all, written(|out| trades::write(&last, 4, Form::Csv, out)).as_bytes());
+}
+
 /// As `written`, for output to people: no line may be longer than 80 columns.
 fn printed(write: impl FnOnce(&mut Vec<u8>) -> std::io::Result<()>) -> String {
     let text = written(write);
@@ -81,6 +89,7 @@ fn a_book_is_shown_in_eighty_columns_and_as_json() {
         "symbol": "ACME",
         "session": "2603020001",
         "ended": false,
+        "stopped": false,
         "feed_sequence": instrument.feed_sequence,
         "state": "halted (T1)",
         "bids": [{ "price": "10.0000", "shares": 190, "orders": 1 }],
@@ -225,6 +234,7 @@ fn today_has_the_trades_of_all_sessions_of_its_date_and_of_no_other() {
     };
     assert_eq!(shares(9), [10, 20]);
     assert_eq!(shares(1), [20]);
+    must_write_all_as_the_last(&log);
 
     let follower = follow(&node(&log), only(named("ACME"), 0, Nanos::MAX), true).unwrap();
     let book = Book::new(&follower, find(&follower, named("ACME")).unwrap(), 10).to_string();
@@ -249,6 +259,7 @@ fn a_trade_of_an_earlier_session_shows_its_later_bust_or_correction() {
     let expected =
         [(100_000, Some(Amended::Busted)), (95_000, Some(Amended::Corrected)), (100_000, None)];
     assert_eq!(shown, expected);
+    must_write_all_as_the_last(&log);
 }
 
 #[test]

@@ -29,9 +29,9 @@ pub struct Args {
     symbol: Symbol,
     #[command(flatten)]
     node: NodeArgs,
-    /// Show only this many of the latest trades.
-    #[arg(long, value_name = "N", default_value_t = 1_000_000)]
-    last: u32,
+    /// Show only this many of the latest trades [default: all].
+    #[arg(long, value_name = "N")]
+    last: Option<u32>,
     /// Print JSON, one object per line.
     #[arg(long, conflicts_with = "csv")]
     json: bool,
@@ -46,10 +46,38 @@ pub struct Args {
 /// There is no such instrument, the log cannot be read, or standard output cannot be written. A
 /// closed pipe is not an error.
 pub fn run(args: &Args) -> Result<(), CliError> {
-    let Tape { trades, price_decimals } = of_today(&args.node, args.symbol, args.last as usize)?;
     let mut out = BufWriter::new(io::stdout().lock());
     let form = Form::of(args.json, args.csv);
+    let Some(last) = args.last else {
+        return quiet_end(write_all(&args.node, args.symbol, form, &mut out));
+    };
+    let Tape { trades, price_decimals } = of_today(&args.node, args.symbol, last as usize)?;
     quiet_end(write(&trades, price_decimals, form, &mut out).map_err(CliError::Io))
+}
+
+/// Writes all trades of the log's last date. They may not fit into memory, so it reads the log
+/// twice: first for the instrument, whose symbol may have changed, and then for each trade.
+pub(super) fn write_all(
+    node: &NodeArgs,
+    symbol: Symbol,
+    form: Form,
+    out: &mut impl Write,
+) -> Result<(), CliError> {
+    let mut follower = begin(node, only(symbol, 0, Nanos::MAX), false)?;
+    let from_start = follower.events().clone();
+    catch_up(&mut follower)?;
+    let instrument = find(&follower, symbol)?;
+    let mut is_empty = true;
+    Trade::for_each(instrument.id(), from_start, follower.events().position(), |trade| {
+        if std::mem::take(&mut is_empty) {
+            write_head(form, out)?;
+        }
+        write_row(&trade, instrument.price_decimals(), form, out).map_err(CliError::Io)
+    })?;
+    if is_empty {
+        write(&[], instrument.price_decimals(), form, out)?;
+    }
+    Ok(out.flush()?)
 }
 
 /// An instrument's trades, oldest first.
@@ -108,57 +136,67 @@ pub(super) fn write(
     form: Form,
     out: &mut impl Write,
 ) -> io::Result<()> {
+    if trades.is_empty() && matches!(form, Form::Text) {
+        writeln!(out, "no trade today")?;
+    } else {
+        write_head(form, out)?;
+    }
+    trades.iter().try_for_each(|trade| write_row(trade, decimals, form, out))?;
+    out.flush()
+}
+
+fn write_head(form: Form, out: &mut impl Write) -> io::Result<()> {
     match form {
-        Form::Csv => writeln!(out, "number,time,price,shares,taker,auction,amended")?,
-        Form::Text if trades.is_empty() => writeln!(out, "no trade today")?,
+        Form::Csv => writeln!(out, "number,time,price,shares,taker,auction,amended"),
         Form::Text => {
             let [time, price, shares, taker] = ["time (UTC)", "price", "shares", "taker"];
-            writeln!(out, "{:>12} {time:<18} {price:>13} {shares:>8} {taker}", "number")?;
+            writeln!(out, "{:>12} {time:<18} {price:>13} {shares:>8} {taker}", "number")
         }
-        Form::Json => {}
+        Form::Json => Ok(()),
     }
-    for trade in trades {
-        let &Trade { match_number, time, quantity, .. } = trade;
-        let at = price(trade.price, decimals);
-        let taker = trade.taker.map(|side| if side == BookSide::Bids { "buy" } else { "sell" });
-        let auction = trade.cross.map(auction);
-        let amended = trade.amended.map(|amended| match amended {
-            Amended::Busted => "busted",
-            Amended::Corrected => "corrected",
-        });
-        match form {
-            Form::Text => {
-                let time = show_time(time.since(Date::of(time).midnight()).0);
-                let shares = format::count(quantity.0.into());
-                let how = taker.or(auction).unwrap_or_default();
-                let line = format!("{match_number:>12} {time:<18} {at:>13} {shares:>8} {how}");
-                match amended {
-                    Some(amended) => writeln!(out, "{line}, {amended}")?,
-                    None => writeln!(out, "{line}")?,
-                }
-            }
-            Form::Csv => {
-                let time = iso(time);
-                let [taker, auction, amended] =
-                    [taker, auction, amended].map(Option::unwrap_or_default);
-                writeln!(out, "{match_number},{time},{at},{quantity},{taker},{auction},{amended}")?;
-            }
-            Form::Json => {
-                let trade = json!({
-                    "number": match_number.0,
-                    "time": iso(time),
-                    "time_ns": time.0,
-                    "price": at,
-                    "shares": quantity.0,
-                    "taker": taker,
-                    "auction": auction,
-                    "amended": amended,
-                });
-                writeln!(out, "{trade}")?;
+}
+
+fn write_row(trade: &Trade, decimals: u8, form: Form, out: &mut impl Write) -> io::Result<()> {
+    let &Trade { match_number, time, quantity, .. } = trade;
+    let at = price(trade.price, decimals);
+    let taker = trade.taker.map(|side| if side == BookSide::Bids { "buy" } else { "sell" });
+    let auction = trade.cross.map(auction);
+    let amended = trade.amended.map(|amended| match amended {
+        Amended::Busted => "busted",
+        Amended::Corrected => "corrected",
+    });
+    match form {
+        Form::Text => {
+            let time = show_time(time.since(Date::of(time).midnight()).0);
+            let shares = format::count(quantity.0.into());
+            let how = taker.or(auction).unwrap_or_default();
+            let line = format!("{match_number:>12} {time:<18} {at:>13} {shares:>8} {how}");
+            match amended {
+                Some(amended) => writeln!(out, "{line}, {amended}")?,
+                None => writeln!(out, "{line}")?,
             }
         }
+        Form::Csv => {
+            let time = iso(time);
+            let [taker, auction, amended] =
+                [taker, auction, amended].map(Option::unwrap_or_default);
+            writeln!(out, "{match_number},{time},{at},{quantity},{taker},{auction},{amended}")?;
+        }
+        Form::Json => {
+            let trade = json!({
+                "number": match_number.0,
+                "time": iso(time),
+                "time_ns": time.0,
+                "price": at,
+                "shares": quantity.0,
+                "taker": taker,
+                "auction": auction,
+                "amended": amended,
+            });
+            writeln!(out, "{trade}")?;
+        }
     }
-    out.flush()
+    Ok(())
 }
 
 const fn auction(cross: Cross) -> &'static str {
