@@ -3,13 +3,14 @@
 use std::net::IpAddr;
 
 use axum::extract::Request;
-use axum::http::header::{HOST, ORIGIN, UPGRADE};
+use axum::http::header::{Entry, HOST, ORIGIN, SET_COOKIE, UPGRADE};
 use axum::http::request::Parts;
 use axum::http::{HeaderMap, HeaderValue, Method, StatusCode};
+use axum::response::Response;
 use rialto_protocol::types::AccountId;
 
 use crate::app::App;
-use crate::auth::sessions::set_cookie;
+use crate::auth::sessions::{is_signed_out, set_cookie};
 use crate::wire::error::ApiError;
 
 /// Adds the caller of a valid session to the request's extensions, or else the reason why that
@@ -32,18 +33,54 @@ pub(super) fn authenticate(app: &App, address: IpAddr, parts: &mut Parts) -> Res
     Ok(())
 }
 
-/// The value of Set-Cookie that takes the session away, if the request is a sign-out.
-pub(super) fn removal(app: &App, request: &Request) -> Option<HeaderValue> {
-    if request.method() != Method::DELETE || request.uri().path() != "/v1/session" {
-        return None;
-    }
-    set_cookie(None, is_secure(app, request.headers())).parse().ok()
+pub(super) fn is_sign_out(method: &Method, path: &str) -> bool {
+    method == Method::DELETE && path == "/v1/session"
 }
 
-/// Whether the client uses HTTPS, perhaps up to a proxy. One that lies only loses its own cookie.
-pub(crate) fn is_secure(app: &App, headers: &HeaderMap) -> bool {
-    let says = |name| headers.get(name).is_some_and(|it| it.as_bytes().starts_with(b"https"));
-    app.is_secure || says("origin") || says("x-forwarded-proto")
+/// When the response to a request takes the session's cookie away.
+#[derive(Clone, Copy, Debug)]
+pub(super) enum Removal {
+    Never,
+    /// The client may not ask again, so it loses its cookie also if the session cannot be ended.
+    Always,
+    /// The page has disabled the cookie, and needs it to ask again. If the request finds the
+    /// session ended, the browser may have a new cookie by the time of the response.
+    IfEnded,
+}
+
+impl Removal {
+    pub(super) fn of(request: &Request) -> Self {
+        if !is_sign_out(request.method(), request.uri().path()) {
+            Self::Never
+        } else if is_signed_out(request.headers()) {
+            Self::IfEnded
+        } else {
+            Self::Always
+        }
+    }
+
+    pub(super) fn apply(self, response: &mut Response) {
+        let removes = match self {
+            Self::Never => false,
+            Self::Always => true,
+            Self::IfEnded => response.status().is_success(),
+        };
+        if removes {
+            let removal = set_cookie(None).parse().expect("a constant text");
+            response.headers_mut().insert(SET_COOKIE, removal);
+        }
+    }
+}
+
+/// Keeps the response's cookies off plain HTTP. The server that has the client's connection does
+/// this, because the leader's server, which sets them, cannot know its scheme.
+pub(super) fn secure(response: &mut Response) {
+    const SECURE: &[u8] = b"; Secure";
+    let Entry::Occupied(mut cookies) = response.headers_mut().entry(SET_COOKIE) else { return };
+    for cookie in cookies.iter_mut().filter(|cookie| !cookie.as_bytes().ends_with(SECURE)) {
+        let secured = [cookie.as_bytes(), SECURE].concat();
+        *cookie = HeaderValue::from_bytes(&secured).expect("both parts are valid");
+    }
 }
 
 /// Whether another site's page could do harm with this request: by a change, or by reading a
@@ -62,7 +99,8 @@ fn check_origin(headers: &HeaderMap) -> Result<(), ApiError> {
     if origin.is_some() && origin == text(HOST) {
         return Ok(());
     }
-    let message = "a request with a session cookie must be same-origin";
+    let message = "a request with a session cookie must be same-origin; a reverse proxy must pass \
+        on the Host header with its port";
     Err(ApiError::new(StatusCode::FORBIDDEN, "FOREIGN_ORIGIN", message))
 }
 

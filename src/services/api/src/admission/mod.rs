@@ -5,6 +5,7 @@ mod body;
 mod caller;
 mod cookie;
 mod plain_http;
+mod scheme;
 mod signature;
 
 use std::net::{IpAddr, SocketAddr};
@@ -13,13 +14,14 @@ use std::time::Instant;
 
 use axum::body::Body;
 use axum::extract::{ConnectInfo, Request, State};
-use axum::http::header::{CONNECTION, SET_COOKIE};
+use axum::http::header::CONNECTION;
 use axum::http::request::Parts;
 use axum::http::{HeaderValue, StatusCode};
 use axum::middleware::Next;
 use axum::response::{IntoResponse as _, Response};
 pub(crate) use caller::{Owner, Trader, caller, denied};
-pub(crate) use cookie::is_secure;
+use cookie::Removal;
+use scheme::Scheme;
 use signature::API_KEY;
 
 use crate::app::App;
@@ -27,6 +29,7 @@ use crate::auth::sessions;
 use crate::network::connections::{Permit, too_many};
 use crate::network::rate_limit::{Payer, Quota};
 use crate::network::relay::{Forwarded, Relay, no_leader};
+use crate::server::link_page;
 use crate::wire::error::ApiError;
 
 /// The sender of a request, as far as it is known before authentication.
@@ -50,21 +53,34 @@ pub(crate) async fn admit(
     request: Request,
     next: Next,
 ) -> Response {
-    // A browser that signs out loses its cookie also while there is no leader to end the session.
-    let removal = cookie::removal(&app, &request);
-    let mut response = respond(app, peer, request, next).await;
-    if let Some(removal) = removal {
-        response.headers_mut().insert(SET_COOKIE, removal);
+    let peer = peer.ip().to_canonical();
+    let is_forwarded = request.extensions().get::<Forwarded>().is_some();
+    let scheme = Scheme::of(&app, peer, is_forwarded, request.headers());
+    let removal = Removal::of(&request);
+    let opens_link = link_page::is_for(request.uri(), request.headers());
+    let mut response = respond(app, peer, scheme, request, next).await;
+    if opens_link {
+        response = link_page::explain_failure(response);
+    }
+    removal.apply(&mut response);
+    if scheme == Scheme::Https {
+        cookie::secure(&mut response);
     }
     response
 }
 
-async fn respond(app: Arc<App>, peer: SocketAddr, request: Request, next: Next) -> Response {
+async fn respond(
+    app: Arc<App>,
+    peer: IpAddr,
+    scheme: Scheme,
+    request: Request,
+    next: Next,
+) -> Response {
     // 1. Find the client, and refuse it on the headers alone if possible.
     let (mut parts, body) = request.into_parts();
-    let client = match Client::identify(&app, peer, &mut parts) {
+    let client = match Client::identify(&app, peer, scheme, &mut parts) {
         Ok(client) => client,
-        Err(error) => return refuse(peer.ip(), error),
+        Err(error) => return refuse(peer, error),
     };
     if let Err(error) = client.check_access(&app, &parts) {
         return refuse(client.address, error);
@@ -114,8 +130,12 @@ async fn respond(app: Arc<App>, peer: SocketAddr, request: Request, next: Next) 
 impl Client {
     /// Behind a trusted proxy or another server, this puts the client's address and permit into the
     /// request's extensions, so that handlers see only the client.
-    fn identify(app: &App, peer: SocketAddr, parts: &mut Parts) -> Result<Self, ApiError> {
-        let peer = peer.ip().to_canonical();
+    fn identify(
+        app: &App,
+        peer: IpAddr,
+        scheme: Scheme,
+        parts: &mut Parts,
+    ) -> Result<Self, ApiError> {
         let is_forwarded = parts.extensions.get::<Forwarded>().is_some();
         let reported = match &app.relay {
             Some(relay) if is_forwarded => Some(relay.client(parts)?),
@@ -123,9 +143,7 @@ impl Client {
             _ => None,
         };
         let permit = reported.map(|client| stand_in_for(client, parts)).transpose()?;
-        // A forwarded request comes from loopback, so the server that first received it has judged
-        // its connection.
-        if !is_forwarded && !plain_http::is_private(app, peer) {
+        if scheme == Scheme::PublicHttp {
             plain_http::restrict(parts)?;
         }
         let has_credentials =

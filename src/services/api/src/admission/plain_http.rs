@@ -2,13 +2,11 @@
 //!
 //! Public data and signed requests carry no secret, so they are served on every connection.
 
-use std::net::IpAddr;
-
 use axum::http::StatusCode;
 use axum::http::header::COOKIE;
 use axum::http::request::Parts;
 
-use crate::app::App;
+use super::cookie::is_sign_out;
 use crate::auth::sessions;
 use crate::wire::error::ApiError;
 
@@ -16,15 +14,14 @@ use crate::wire::error::ApiError;
 #[derive(Clone, Copy, Debug)]
 pub(super) struct CookieNeedsTls;
 
-/// Whether a connection from `peer` may carry secrets and personal data.
-pub(super) fn is_private(app: &App, peer: IpAddr) -> bool {
-    app.is_secure || app.allows_plain_http || peer.is_loopback() || app.proxies.trusts(peer)
-}
-
 /// Refuses a request on a connection that is not private, or else removes its cookie.
 pub(super) fn restrict(parts: &mut Parts) -> Result<(), ApiError> {
     let path = parts.uri.path();
-    // The response to this request has a sign-in link. Signing out stays possible.
+    // A cookie that has come over such a connection is better ended than kept.
+    if is_sign_out(&parts.method, path) {
+        return Ok(());
+    }
+    // The response to this request has a sign-in link.
     let asks_for_link = path == "/v1/session" && parts.method == "POST";
     if path == "/sign-in" || asks_for_link || path.starts_with("/v1/application") {
         return Err(tls_required());
@@ -39,7 +36,8 @@ pub(super) fn restrict(parts: &mut Parts) -> Result<(), ApiError> {
 
 pub(super) fn tls_required() -> ApiError {
     let message = "sign-in and applications need HTTPS; the operator must set \
-        api.tls_certificate, api.trusted_proxies or api.allow_plain_http (--allow-plain-http)";
+        api.tls_certificate, api.trusted_proxies or api.allow_plain_http (--allow-plain-http), and \
+        a proxy must not report the scheme http";
     ApiError::new(StatusCode::FORBIDDEN, "TLS_REQUIRED", message)
 }
 
@@ -80,7 +78,7 @@ mod tests {
             caller(&parts.extensions).unwrap_err().code
         };
         let mut with_cookie = request("GET", "/v1/account");
-        let cookie = sessions::set_cookie(Some("5f0c"), false);
+        let cookie = sessions::set_cookie(Some("5f0c"));
         with_cookie.headers.insert(COOKIE, cookie.parse().unwrap());
         assert_eq!(denial(with_cookie), "TLS_REQUIRED");
         assert_eq!(denial(request("GET", "/v1/stream")), "TLS_REQUIRED");

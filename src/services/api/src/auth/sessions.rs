@@ -32,8 +32,8 @@ const SESSION_SECONDS: u64 = 12 * 3_600;
 /// Maximum sessions per key; a new one evicts the oldest.
 const PER_KEY_MAX: usize = 64;
 const SECRET_BYTES: usize = 32;
-/// Stands for the key of the link that `--sign-in` prints. Its sessions end with the process.
-const OPERATOR: &str = "";
+/// With the account's number, this stands for the key of the link that `--sign-in` prints.
+const OPERATOR: &str = "--sign-in=";
 
 #[derive(Debug)]
 pub(crate) struct Sessions {
@@ -98,14 +98,19 @@ impl Sessions {
 
     /// The path that `--sign-in` prints.
     pub(crate) fn operators_link(&self) -> Option<String> {
-        self.operator.map(|_| sign_in::path(OPERATOR, &self.operator_secret, MINUTES_MAX))
+        Some(sign_in::path(&operators_key(self.operator?), &self.operator_secret, MINUTES_MAX))
+    }
+
+    /// The grantor of `--sign-in`, if `key` stands for it. A session that was stored for another
+    /// account thus never gets this one.
+    fn operator_of(&self, key: &str) -> Option<Grantor> {
+        self.operator.filter(|account| key == operators_key(*account)).map(Grantor::Operator)
     }
 
     /// The signer of a token; `None` unless a valid key has signed it.
     pub(crate) fn issuer(&self, token: &Token, keys: &Keys) -> Option<Grantor> {
-        if token.key == OPERATOR {
-            let account = self.operator?;
-            return token.is_signed_by(&self.operator_secret).then_some(Grantor::Operator(account));
+        if let Some(operator) = self.operator_of(&token.key) {
+            return token.is_signed_by(&self.operator_secret).then_some(operator);
         }
         keys.get(&token.key)?.issuer_of(token)
     }
@@ -146,10 +151,10 @@ impl Sessions {
     /// When a browser of this grantor last signed out, in Unix milliseconds.
     pub(crate) fn last_sign_out(&self, grantor: &Grantor) -> Option<u64> {
         let key = match grantor {
-            Grantor::Key(key) => key.id.as_str(),
-            Grantor::Operator(_) => OPERATOR,
+            Grantor::Key(key) => key.id.clone(),
+            Grantor::Operator(account) => operators_key(*account),
         };
-        lock(&self.rows).get(key)?.row.last_sign_out
+        lock(&self.rows).get(&key)?.row.last_sign_out
     }
 
     /// Stores a key's row if `edit` returns true. It also gets whether the registry will have it.
@@ -159,8 +164,7 @@ impl Sessions {
         edit: impl FnOnce(&mut Row, bool) -> bool,
     ) -> Result<bool, Failure> {
         let mut writer = lock(&self.writer);
-        let writer =
-            writer.as_mut().filter(|_| key != OPERATOR && self.has_port.load(Ordering::Relaxed));
+        let writer = writer.as_mut().filter(|_| self.has_port.load(Ordering::Relaxed));
         let VersionedRow { mut version, mut row } =
             lock(&self.rows).get(key).cloned().unwrap_or_default();
         if !edit(&mut row, writer.is_some()) {
@@ -201,7 +205,7 @@ impl Sessions {
 
     /// The grantor of the request's session cookie, unless the browser has signed out.
     pub(crate) fn caller(&self, headers: &HeaderMap) -> Option<Grantor> {
-        self.grantor(cookie(headers).filter(|_| named(headers, SIGNED_OUT_COOKIE).is_none())?)
+        self.grantor(cookie(headers).filter(|_| !is_signed_out(headers))?)
     }
 
     /// The grantor of a session that has not ended.
@@ -209,14 +213,15 @@ impl Sessions {
         let hash = hash(session);
         let now = real_time().second();
         let rows = lock(&self.rows);
-        let row = &rows.get(&key_of(session)?)?.row;
+        let key = key_of(session)?;
+        let row = &rows.get(&key)?.row;
         let is_valid = |known: &Session| known.hash == hash && now < known.began + SESSION_SECONDS;
         if !row.sessions.iter().any(is_valid) {
             return None;
         }
         match &row.key {
             Some(key) => Some(Grantor::Key(Arc::new(key.clone()))),
-            None => self.operator.map(Grantor::Operator),
+            None => self.operator_of(&key),
         }
     }
 }
@@ -241,6 +246,15 @@ impl Row {
     }
 }
 
+fn operators_key(account: AccountId) -> String {
+    format!("{OPERATOR}{account}")
+}
+
+/// Whether a token is that of a link which `--sign-in` has printed.
+pub(crate) fn is_operators(token: &Token) -> bool {
+    token.key.starts_with(OPERATOR)
+}
+
 fn hash(session: &str) -> String {
     hex::encode(&Sha256::digest(session)[..16])
 }
@@ -251,15 +265,19 @@ fn key_of(session: &str) -> Option<String> {
 }
 
 /// The value of Set-Cookie that gives a browser this session, or takes its session away.
-pub(crate) fn set_cookie(session: Option<&str>, is_secure: bool) -> String {
+pub(crate) fn set_cookie(session: Option<&str>) -> String {
     let (session, age) = session.map_or(("", 0), |session| (session, SESSION_SECONDS));
-    let secure = if is_secure { "; Secure" } else { "" };
-    format!("{COOKIE_NAME}={session}; Path=/; Max-Age={age}; HttpOnly; SameSite=Strict{secure}")
+    format!("{COOKIE_NAME}={session}; Path=/; Max-Age={age}; HttpOnly; SameSite=Strict")
+}
+
+/// Whether the request has the mark of a sign-out that no server has confirmed yet.
+pub(crate) fn is_signed_out(headers: &HeaderMap) -> bool {
+    named(headers, SIGNED_OUT_COOKIE).is_some()
 }
 
 /// The value of Set-Cookie that removes the mark of a sign-out, if the request has it.
 pub(crate) fn unset_signed_out(headers: &HeaderMap) -> Option<String> {
-    named(headers, SIGNED_OUT_COOKIE).map(|_| format!("{SIGNED_OUT_COOKIE}=; Path=/; Max-Age=0"))
+    is_signed_out(headers).then(|| format!("{SIGNED_OUT_COOKIE}=; Path=/; Max-Age=0"))
 }
 
 /// The session id in a request's cookie.
@@ -296,6 +314,18 @@ mod tests {
         let earlier = now.since(Nanos::from_secs(SESSION_SECONDS));
         let old = sign_in(&sessions, &sessions.operators_link().unwrap(), earlier).unwrap();
         assert_eq!(sessions.grantor(&old), None);
+    }
+
+    #[test]
+    fn a_stored_session_of_the_printed_link_holds_only_for_its_account() {
+        let first = Sessions::new(None, Some(AccountId(7))).unwrap();
+        let session = sign_in(&first, &first.operators_link().unwrap(), real_time()).unwrap();
+        let key = operators_key(AccountId(7));
+        for (account, is_valid) in [(Some(7), true), (Some(8), false), (None, false)] {
+            let next = Sessions::new(None, account.map(AccountId)).unwrap();
+            next.learn(&key, Some(1), lock(&first.rows)[&key].row.clone());
+            assert_eq!(next.grantor(&session).is_some(), is_valid, "{account:?}");
+        }
     }
 
     #[test]

@@ -4,20 +4,23 @@ use std::sync::Arc;
 
 use axum::Json;
 use axum::extract::State;
-use axum::http::header::{ACCEPT, CACHE_CONTROL, SET_COOKIE};
-use axum::http::{Extensions, HeaderMap, Method, StatusCode};
-use axum::response::{AppendHeaders, Html, IntoResponse, Redirect, Response};
+use axum::http::header::SET_COOKIE;
+use axum::http::{Extensions, HeaderMap, Method, StatusCode, Uri};
+use axum::response::{AppendHeaders, IntoResponse, Redirect, Response};
 use rialto_broker::failure::Failure;
 use rialto_control_plane::sign_in::Token;
 use rialto_runtime::agent::real_time;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-use crate::admission::{Owner, caller, denied, is_secure};
+use crate::admission::{Owner, caller, denied};
 use crate::app::App;
 use crate::app::rows;
 use crate::auth::keys::Denial;
-use crate::auth::sessions::{Sessions, cookie, set_cookie, unset_signed_out};
+use crate::auth::sessions::{
+    Sessions, cookie, is_operators, is_signed_out, set_cookie, unset_signed_out,
+};
+use crate::server::link_page;
 use crate::wire::error::{ApiError, Problem};
 use crate::wire::params::Params;
 
@@ -52,7 +55,8 @@ pub(crate) async fn invite(
 }
 
 /// Ends the calling browser's session, also while its key is suspended or blocked. Every
-/// response removes the cookie, whatever its status.
+/// response removes the cookie, whatever its status. With the page's cookie `rialto-signed-out`
+/// only a success does.
 #[utoipa::path(delete, path = "/v1/session", tag = "trading", security(("session" = [])), responses(
     (status = 204),
 ))]
@@ -89,27 +93,18 @@ pub(crate) async fn preview() -> StatusCode {
 pub(crate) async fn sign_in(
     State(app): State<Arc<App>>,
     method: Method,
+    uri: Uri,
     headers: HeaderMap,
     Params(Link { token }): Params<Link>,
-) -> Response {
-    let accepts = headers.get(ACCEPT).and_then(|kinds| kinds.to_str().ok());
-    let is_browser = accepts.is_some_and(|kinds| kinds.contains("text/html"));
-    if is_browser && method == Method::GET {
-        return ([(CACHE_CONTROL, "no-store")], Html(include_str!("../../page/sign-in.html")))
-            .into_response();
+) -> Result<Response, ApiError> {
+    if method == Method::GET && link_page::is_for(&uri, &headers) {
+        return Ok(link_page::form());
     }
-    match redeem(&app, &token, &headers).await {
-        Ok(session) => {
-            let cookie = session.map(|it| set_cookie(Some(&it), is_secure(&app, &headers)));
-            let cookies = unset_signed_out(&headers).into_iter().chain(cookie);
-            (AppendHeaders(cookies.map(|cookie| (SET_COOKIE, cookie))), Redirect::to("/"))
-                .into_response()
-        }
-        Err(error) if is_browser => {
-            Redirect::to(&format!("/?link={}#me", error.code)).into_response()
-        }
-        Err(error) => error.into_response(),
-    }
+    let session = redeem(&app, &token, &headers).await?;
+    let cookie = session.map(|it| set_cookie(Some(&it)));
+    let cookies = unset_signed_out(&headers).into_iter().chain(cookie);
+    let cookies = AppendHeaders(cookies.map(|cookie| (SET_COOKIE, cookie)));
+    Ok((cookies, Redirect::to("/")).into_response())
 }
 
 /// The new session, which ends the browser's old one. `None` if the link is used, but the browser
@@ -121,7 +116,8 @@ async fn redeem(
 ) -> Result<Option<String>, ApiError> {
     let refused = |code, message| ApiError::new(StatusCode::UNAUTHORIZED, code, message);
     let used = || {
-        refused("LINK_USED", "this sign-in link has been used or has expired; request a new one")
+        let message = "this sign-in link is used, expired or incomplete; request a new one";
+        refused("LINK_USED", message)
     };
     let token = Token::parse(token, real_time()).ok_or_else(used)?;
     if app.sessions.issuer(&token, &app.keys).is_none() {
@@ -137,9 +133,15 @@ async fn redeem(
         {
             return Err(denied(Denial::Suspended));
         }
-        let message = "the API key that made this sign-in link was revoked or replaced";
-        return Err(if token.key.is_empty() { used() } else { refused("UNKNOWN_KEY", message) });
+        let message = "this sign-in link is incomplete, or its API key was revoked or replaced";
+        return Err(if is_operators(&token) { used() } else { refused("UNKNOWN_KEY", message) });
     };
+    // The new cookie replaces the only means to complete a pending sign-out, so that comes first.
+    if is_signed_out(headers)
+        && let Some(old) = valid_session(app, headers)
+    {
+        store(app, move |sessions| sessions.sign_out(&old)).await?;
+    }
     let is_own = app.sessions.caller(headers).as_ref() == Some(&issuer);
     let session =
         store(app, move |sessions| sessions.sign_in(&token, &issuer, real_time())).await?;

@@ -1,6 +1,7 @@
 //! The HTTP server: accepts connections, enforces connection limits and timeouts, and passes
 //! requests to the router.
 
+pub(crate) mod link_page;
 pub(crate) mod openapi;
 pub(crate) mod page;
 pub(crate) mod router;
@@ -36,8 +37,11 @@ use crate::network::proxies::Proxies;
 use crate::network::relay::Forwarded;
 use crate::wire::request_id;
 
-/// Timeout for a request's headers; also the keep-alive timeout.
+/// Timeout for a TLS handshake and for a request's headers; also the keep-alive timeout.
 const HEADER_TIMEOUT: Duration = Duration::from_secs(15);
+/// The keep-alive timeout of a trusted proxy. The proxy must close first, or else it may send an
+/// order into a connection that is closing. Load balancers keep idle ones for up to ten minutes.
+const PROXY_TIMEOUT: Duration = Duration::from_secs(620);
 /// Maximum size of a request's headers.
 const HEADER_BYTES_MAX: usize = 16 * 1024;
 const HEADERS_MAX: usize = 64;
@@ -92,12 +96,13 @@ pub(crate) async fn serve(
         let tls = tls.clone();
         let stop = stop.clone();
         // A proxy or another server carries many clients, so its address has no limit.
-        let is_direct = proxies.as_ref().is_some_and(|proxies| !proxies.trusts(peer.ip()));
+        let is_proxy = proxies.as_ref().is_some_and(|it| it.trusts(peer.ip().to_canonical()));
+        let is_direct = proxies.is_some() && !is_proxy;
         let client = is_direct.then(|| peer.ip());
         // A connection's error is ignored: the peer has disconnected or does not speak HTTP.
         if let permit @ Some(_) = connections.open(client) {
-            let handler =
-                Handler { router: router.clone(), header_timeout: HEADER_TIMEOUT, permit };
+            let header_timeout = if is_proxy { PROXY_TIMEOUT } else { HEADER_TIMEOUT };
+            let handler = Handler { router: router.clone(), header_timeout, permit };
             tokio::spawn(connection(stream, tls, peer, handler, stop));
         } else if let Ok(permit) = Arc::clone(&overflow).try_acquire_owned() {
             let handler = Handler {
@@ -150,7 +155,7 @@ async fn connection(
                 TLS_HANDSHAKES.wait().await;
                 tls.accept(stream).await
             };
-            let stream = timeout(handler.header_timeout, handshake).await??;
+            let stream = timeout(handler.header_timeout.min(HEADER_TIMEOUT), handshake).await??;
             serve_http(stream, peer, handler, stop).await;
         }
     }

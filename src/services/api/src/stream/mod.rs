@@ -58,7 +58,11 @@ pub(crate) async fn open(
     handshake: axum::extract::Request,
 ) -> Result<Response, ApiError> {
     let switch = create_response_with_body(&handshake, Body::empty).map_err(|error| {
-        ApiError::invalid("INVALID_PARAMETER", format!("this is no WebSocket handshake: {error}"))
+        let message = format!(
+            "this is no WebSocket handshake: {error}; a reverse proxy must use HTTP/1.1, and pass \
+             on the headers Upgrade and Connection"
+        );
+        ApiError::invalid("INVALID_PARAMETER", message)
     })?;
     let (Parts { headers, extensions, .. }, _) = handshake.into_parts();
     app.market.day_start.wait().await?;

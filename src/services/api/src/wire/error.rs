@@ -19,6 +19,10 @@ pub(crate) struct ApiError {
     pub(crate) retry_after: Option<u32>,
 }
 
+/// The code of an error, as an extension of its response.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct ErrorCode(pub(crate) &'static str);
+
 /// The body of every error response.
 #[derive(Debug, Serialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
@@ -53,6 +57,7 @@ impl IntoResponse for ApiError {
         let Self { status, code, message, retry_after } = self;
         let problem = Problem { code, message, request_id: request_id::current() };
         let mut response = (status, Json(problem)).into_response();
+        response.extensions_mut().insert(ErrorCode(code));
         if let Some(seconds) = retry_after {
             response.headers_mut().insert(RETRY_AFTER, HeaderValue::from(seconds));
         }

@@ -5,7 +5,7 @@ use rialto_site::{Caller, eventually};
 use crate::rights::browser;
 use crate::site::ApiVenue;
 
-fn link(key: &Caller) -> String {
+pub(crate) fn link(key: &Caller) -> String {
     key.send("POST", "/v1/session", "").json["path"].as_str().unwrap().to_owned()
 }
 
@@ -38,10 +38,7 @@ fn a_browser_signs_out_while_the_node_is_stalled_or_no_server_answers() {
     rialto_site::keep_users_deadlines();
     let mut site = ApiVenue::new();
     let stalled = browser(&site.trader);
-    let mut offline = browser(&site.trader);
-
-    let (_, cookie) = offline.headers.iter_mut().find(|(name, _)| *name == "Cookie").unwrap();
-    cookie.push_str("; rialto-signed-out=1");
+    let offline = signed_out(&browser(&site.trader));
     assert_eq!(offline.get("/v1/account").problem(), (401, "NOT_SIGNED_IN"));
     assert_eq!(offline.send("DELETE", "/v1/session", "").status, 204);
 
@@ -50,4 +47,54 @@ fn a_browser_signs_out_while_the_node_is_stalled_or_no_server_answers() {
     let answer = stalled.send("DELETE", "/v1/session", "");
     site.venue.signal(1, "CONT");
     assert!(answer.headers["set-cookie"].contains("Max-Age=0"), "{answer:?}");
+}
+
+/// A browser whose page has marked it as signed out.
+fn signed_out(browser: &Caller) -> Caller {
+    let mut marked = browser.clone();
+    let (_, cookie) = marked.headers.iter_mut().find(|(name, _)| *name == "Cookie").unwrap();
+    cookie.push_str("; rialto-signed-out=1");
+    marked
+}
+
+#[test]
+fn a_pending_sign_out_ends_the_old_session_and_leaves_a_new_cookie_alone() {
+    let site = ApiVenue::new();
+    let old = browser(&site.trader);
+    let pending = signed_out(&old);
+    assert_eq!(pending.get(&link(&site.reader)).status, 303);
+    assert_eq!(old.get("/v1/account").problem(), (401, "NOT_SIGNED_IN"));
+    assert!(site.trader.get("/v1/account").json["lastSignOut"].is_u64());
+
+    let late = pending.send("DELETE", "/v1/session", "");
+    assert_eq!((late.status, late.headers.get("set-cookie")), (401, None));
+}
+
+#[test]
+fn a_browser_gets_the_page_for_every_failure_of_a_link() {
+    let site = ApiVenue::new();
+    let whole = link(&site.trader);
+    for (method, path, scheme, code) in [
+        ("GET", "/sign-in", "https", "INVALID_PARAMETER"),
+        ("POST", &whole[..whole.len() - 2], "https", "UNKNOWN_KEY"),
+        ("POST", &whole, "http", "TLS_REQUIRED"),
+    ] {
+        let headers =
+            [("Accept", "text/html".to_owned()), ("X-Forwarded-Proto", scheme.to_owned())];
+        let answer = site.anybody().send_as(method, path, &headers, "");
+        assert_eq!(answer.headers["location"], format!("/?link={code}#me"));
+    }
+}
+
+#[test]
+fn the_session_of_the_printed_link_outlives_a_restart_in_a_venue() {
+    let mut site = ApiVenue::with("api.arguments = ['--sign-in=1001']");
+    let log = site.log();
+    let path = log[log.find("/sign-in?").unwrap()..].lines().next().unwrap();
+    let cookie = site.anybody().get(path).headers["set-cookie"].clone();
+    let cookie = cookie.split(';').next().unwrap().to_owned();
+    let browser = Caller { headers: vec![("Cookie", cookie)], ..site.anybody() };
+    site.restart_api();
+    assert_eq!(browser.get("/v1/account").json["account"], "1001");
+    assert_eq!(site.anybody().get(path).problem(), (401, "LINK_USED"));
 }
