@@ -189,6 +189,12 @@ impl Ledger {
         all[all.len().saturating_sub(count)..].iter().map(|sequence| &self.amended[sequence])
     }
 
+    /// Whether the price of a fill was corrected, and the fill was not busted afterwards.
+    #[must_use]
+    pub fn is_corrected(&self, fill: &Fill) -> bool {
+        !fill.is_busted && self.amended.contains_key(&fill.sequence)
+    }
+
     fn entry(&self, order: OrderRef) -> Option<Entry> {
         let in_memory = self.orders.get(&order).map(|entry| Entry::clone(entry));
         in_memory.or_else(|| self.spill.order(order))

@@ -120,7 +120,8 @@ const EXECUTIONS: &str = "SELECT o.sequence, o.time, o.match_number,
      CASE WHEN a.action = 'busted' THEN 1 ELSE 0 END AS busted, o.instrument, c.code AS currency,
         COALESCE(b.old_price, a.price, o.price) AS last_price,
         CASE WHEN o.side = 'B' THEN COALESCE(b.buy_old_fee, a.buy_fee, o.fee)
-            ELSE COALESCE(b.sell_old_fee, a.sell_fee, o.fee) END AS last_fee
+            ELSE COALESCE(b.sell_old_fee, a.sell_fee, o.fee) END AS last_fee,
+        CASE WHEN a.action = 'corrected' THEN 1 ELSE 0 END AS corrected
     FROM executions o JOIN instruments i ON i.instrument = o.instrument
      JOIN currencies c ON c.currency = o.currency
      LEFT JOIN symbols n ON n.instrument = o.instrument AND n.day = o.day

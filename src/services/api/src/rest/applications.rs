@@ -21,7 +21,7 @@ use serde_json::{Map, Value};
 use sha2::{Digest as _, Sha256};
 use utoipa::ToSchema;
 
-use self::fields::{is_birth_date, is_country, is_email, is_postal_code};
+use self::fields::{is_birth_date, is_country, is_email, is_phone, is_postal_code};
 use crate::app::App;
 use crate::auth::keys::random_hex;
 use crate::databases::onboarding::{ApplicationStore, unavailable};
@@ -156,6 +156,8 @@ impl NewApplication {
         address(postal_code.as_deref().is_none_or(is_postal_code), "address.postalCode", rule)?;
         let rule = "be an e-mail address such as ada@example.com";
         require(is_email(&self.email), "INVALID_EMAIL", "email", rule)?;
+        let rule = "be a number such as +44 20 7946 0000";
+        require(self.phone.as_deref().is_none_or(is_phone), "INVALID_PHONE", "phone", rule)?;
         let is_hash = |document: &Document| is_lowercase_hex::<32>(&document.sha256);
         if self.documents.len() > DOCUMENTS_MAX || !self.documents.iter().all(is_hash) {
             let message = format!(

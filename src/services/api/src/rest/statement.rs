@@ -49,7 +49,10 @@ pub(crate) struct Statement {
     date: String,
     /// The statement is complete up to this time, in Unix milliseconds.
     up_to: u64,
-    /// Per currency and instrument: the opening balance, every movement, and the closing balance.
+    /// Whether a later date has begun. Until then this one can have another session.
+    is_final: bool,
+    /// Per session, currency and instrument: the opening balance, every movement, and the closing
+    /// balance.
     movements: Vec<Movement>,
 }
 
@@ -94,19 +97,19 @@ pub(crate) async fn show(
     Params(StatementQuery { date }): Params<StatementQuery>,
 ) -> Result<Response, ApiError> {
     let day = trading_day(&date)?;
-    let needed = {
+    let (is_final, needed) = {
         let state = app.market.live()?;
         let account = state.ledger.account(account).ok_or_else(unknown_account)?;
         let today = state.ledger.day_start().sequence;
         let is_past = state.view().day().is_some_and(|current| day.number() < current.date);
-        if is_past { today.saturating_sub(1) } else { today.max(account.last_movement) }
+        (is_past, if is_past { today.saturating_sub(1) } else { today.max(account.last_movement) })
     };
     let history = app.history()?;
     history.await_date(day, needed).await?;
     let spool = spooled_tempfile_in(MEMORY_BYTES_MAX, app.market.directory());
     let query = move |reports: &mut Reports| {
         let mut spool = BufWriter::new(spool);
-        write(reports, account, day, &mut spool)?;
+        write(reports, account, day, is_final, &mut spool)?;
         let mut spool = spool.into_inner().map_err(|error| Output(error.into_error()))?;
         let length = spool.stream_position().map_err(Output)?;
         spool.rewind().map_err(Output)?;
@@ -125,11 +128,13 @@ fn write(
     reports: &mut Reports,
     account: AccountId,
     day: Date,
+    is_final: bool,
     out: &mut impl Write,
 ) -> Result<(), ReportError> {
     let up_to = millis(reports.reached()?.1);
     let date = day.to_string();
-    let empty = Statement { account: account.to_string(), date, up_to, movements: Vec::new() };
+    let empty =
+        Statement { account: account.to_string(), date, up_to, is_final, movements: Vec::new() };
     let empty = serde_json::to_string(&empty).map_err(|error| Output(error.into()))?;
     let (head, end) = empty.split_at(empty.len() - "]}".len());
     out.write_all(head.as_bytes()).map_err(Output)?;

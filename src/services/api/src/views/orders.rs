@@ -95,6 +95,8 @@ pub(crate) struct Execution {
     liquidity: &'static str,
     /// Whether the exchange later busted (canceled) the trade.
     busted: bool,
+    /// Whether the exchange later corrected the price, and has not busted the trade.
+    corrected: bool,
 }
 
 #[derive(Clone, Debug, Serialize, ToSchema)]
@@ -250,6 +252,7 @@ pub(crate) fn execution(state: &State, fill: &ledger::Fill) -> Option<Execution>
         fee_currency: instrument.defined.event.currency.text(),
         liquidity: liquidity(fill.is_maker),
         busted: fill.is_busted,
+        corrected: state.ledger.is_corrected(fill),
     })
 }
 
@@ -325,6 +328,7 @@ pub(crate) fn past_execution(row: &Record<'_>) -> Execution {
         fee_currency: row.text("currency").to_owned(),
         liquidity: liquidity(ledger::is_maker(letter(row, "liquidity"))),
         busted: row.integer("busted") == 1,
+        corrected: row.integer("corrected") == 1,
     }
 }
 

@@ -167,6 +167,7 @@ fn an_application_is_checked_and_an_address_makes_ten_at_once() {
         ("address", json!({ "street": "x", "city": " ", "country": "GB" }), "INVALID_ADDRESS"),
         ("email", json!("x"), "INVALID_EMAIL"),
         ("phone", json!("\n"), "INVALID_PHONE"),
+        ("phone", json!("abc"), "INVALID_PHONE"),
         ("taxId", json!("x".repeat(41)), "INVALID_TAX_ID"),
         ("sourceOfFunds", json!(""), "INVALID_SOURCE_OF_FUNDS"),
         ("documents", json!([{ "kind": "OTHER", "sha256": "0A".repeat(32) }]), "INVALID_DOCUMENTS"),

@@ -70,6 +70,7 @@ fn the_lists_of_a_date_have_its_sessions_whatever_the_calendar_says() {
             ids.dedup();
         }
         assert_eq!(stated, listed, "{date}");
+        assert_eq!(list("account/statement", date, "isFinal"), date == first);
     }
     assert_eq!(site.reader.get("/v1/orders?date=today").problem(), (400, "INVALID_DATE"));
 }

@@ -63,6 +63,7 @@ fn a_sweep_arrives_whole_and_its_first_trades_are_busted_and_corrected_by_name()
     assert_eq!([&corrected[0], &corrected[2]], [id(1), "25.10"]);
     let amended = &hear(&mut fills)["amended"][0];
     assert_eq!([&amended["executionId"], &amended["price"]], [id(1), "25.10"]);
+    assert_eq!(amended["corrected"], true);
     assert_eq!(rows(&mut orders, "orders", 1)[0]["averagePrice"], "25.10");
 }
 

@@ -1,4 +1,4 @@
-//! The forms of an applicant's date of birth, e-mail address, postal code and countries.
+//! The forms of an applicant's date of birth, e-mail address, phone, postal code and countries.
 
 use email_address::{EmailAddress, Options};
 use jiff::civil;
@@ -42,6 +42,11 @@ pub(super) fn is_email(text: &str) -> bool {
 pub(super) fn is_postal_code(text: &str) -> bool {
     text.chars().any(char::is_alphanumeric)
         && text.chars().all(|letter| letter.is_alphanumeric() || matches!(letter, ' ' | '-'))
+}
+
+/// Whether `text` has enough digits for a phone number. Its other signs vary too much to check.
+pub(super) fn is_phone(text: &str) -> bool {
+    text.chars().filter(|sign| sign.is_numeric()).count() >= 4
 }
 
 #[cfg(test)]
