@@ -3,6 +3,7 @@
 import assert from 'node:assert/strict';
 import { after, before, beforeEach, test } from 'node:test';
 import { TestExchange } from './exchange.js';
+import { push } from './finger.js';
 import { SESSION_ENDS, sees, useBrowser } from './visitor.js';
 
 const visit = useBrowser();
@@ -42,7 +43,7 @@ test('an absence is told until it is read, also while the history is away', () =
     address,
     async (page) => {
       await sees(page, '#send', 'Buy 100 at 25.05');
-      await page.locator('#send').click();
+      await push(page.locator('#send'));
       await sees(page, '#news', 'ACME Acme Corp: Buy 100 at 25.05. Accepted.');
       const [order] = exchange.orders.values();
       exchange.orders.clear();
@@ -75,7 +76,7 @@ test('an absence is told until it is read, also while the history is away', () =
 test('"Got it" closes only the notices that were shown', () =>
   visit(address, async (page) => {
     await sees(page, '#send', 'Buy 100 at 25.05');
-    await page.locator('#send').click();
+    await push(page.locator('#send'));
     await sees(page, '#news', 'Accepted.');
     const [order] = exchange.orders.values();
     exchange.orders.clear();
@@ -115,7 +116,7 @@ test('a venue that keeps few days still lists their orders, and says that older 
     address,
     async (page) => {
       await sees(page, '#send', 'Buy 100 at 25.05');
-      await page.locator('#send').click();
+      await push(page.locator('#send'));
       await sees(page, '#lists', 'Open orders 1');
       const [order] = exchange.orders.values();
       exchange.orders.clear();

@@ -6,6 +6,7 @@ import { readFile } from 'node:fs/promises';
 import { afterEach, beforeEach, test } from 'node:test';
 import { violations } from './axe.js';
 import { NOON, TestExchange } from './exchange.js';
+import { PHONE } from './finger.js';
 import { APPLICANT, fill, press } from './forms.js';
 import { sees, useBrowser } from './visitor.js';
 
@@ -14,7 +15,6 @@ import { sees, useBrowser } from './visitor.js';
 
 const SECRET = '5f'.repeat(16);
 const REFUSALS = { mayWrite: /status of [45]\d\d|ERR_FAILED/ };
-const PHONE = { viewport: { width: 375, height: 553 }, hasTouch: true, isMobile: true };
 
 const visit = useBrowser();
 let exchange = new TestExchange();

@@ -2,6 +2,7 @@
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { push } from './finger.js';
 import { change, fill, showList, useScenarios } from './scenario.js';
 import { sees } from './visitor.js';
 
@@ -19,7 +20,7 @@ test('a change of price after a bust sends only the price, and reopens nothing',
     exchange.bust();
     await sees(page, '#orders tr', '40 busted');
     await sees(page, '#orders [data-cell=open]', /^60$/);
-    await page.getByRole('button', { name: 'Change buy 100 ACME at 24.50' }).click();
+    await push(page.getByRole('button', { name: 'Change buy 100 ACME at 24.50' }));
     await fill(page, '#change', { price: '24.60' });
     await sees(page, '#change-result', 'Open after the change: buy 60 at 24.60.');
     await page.keyboard.press('Enter');
@@ -31,7 +32,7 @@ test('a change of price after a bust sends only the price, and reopens nothing',
 test('the dialog follows a fill, and refuses a quantity that has traded already', () =>
   play(async (page, exchange) => {
     const { orderId } = exchange.enter({ quantity: '100', price: '24.50' });
-    await page.getByRole('button', { name: 'Change buy 100' }).click();
+    await push(page.getByRole('button', { name: 'Change buy 100' }));
     await fill(page, '#change', { quantity: '50' });
     exchange.fill(orderId, 40);
     await sees(page, '#change-result', 'Filled so far: 40. Open after the change: buy 10 at 24.50');
@@ -62,7 +63,7 @@ test('the focus follows a changed order, and leaves the list when that has ended
 test('the focus that a click has left on a button moves with its order', () =>
   play(async (page, exchange) => {
     exchange.enter({ quantity: '100', price: '24.10' });
-    await page.getByRole('button', { name: 'Change buy 100' }).click();
+    await push(page.getByRole('button', { name: 'Change buy 100' }));
     await page.getByRole('button', { name: 'Back' }).click();
     exchange.enter({ quantity: '200', price: '24.20' });
     await sees(page, '#orders tr:first-child', '24.20');
@@ -87,12 +88,12 @@ test('Cancel all asks first, names the symbols and the stop orders, and Enter go
     exchange.enter({ quantity: '100', price: '24.50' });
     exchange.enter({ symbol: 'ZINC', side: 'SELL', quantity: '50', stopPrice: '6.00' });
     await sees(page, '#lists', 'Open orders 2');
-    await page.locator('#cancel-all').click();
+    await push(page.locator('#cancel-all'));
     await sees(page, '#confirm', 'This cancels 2 orders in ACME, ZINC. Stop orders are canceled');
     await page.keyboard.press('Enter');
-    await page.locator('#cancel-all').click();
+    await push(page.locator('#cancel-all'));
     assert.equal(exchange.orders.size, 2);
-    await page.getByRole('button', { name: 'Cancel them' }).click();
+    await push(page.getByRole('button', { name: 'Cancel them' }));
     await sees(page, '#news', 'All orders. None is open any more.');
     assert.equal(exchange.orders.size, 0);
   }));
@@ -158,7 +159,7 @@ test('a stop order takes no part in an auction, and is listed once as a stop', (
     await fill(page, '#ticket', { type: 'STOP', stopPrice: '25.50' });
     await sees(page, '#send', /^ACME: Buy 100, stop 25\.50, limit 28\.05$/);
     await page.keyboard.press('Enter');
-    await page.getByRole('button', { name: 'Cancel buy 100 ACME, stop 25.50' }).click();
+    await push(page.getByRole('button', { name: 'Cancel buy 100 ACME, stop 25.50' }));
     await showList(page, 'Ended', 1);
     await sees(page, '#orders tr', /Buy\s*–\s*stop 25\.50\s*100/);
   }));
@@ -170,7 +171,7 @@ test('spaces, another script and extreme numbers get a message beside their fiel
     const bad = ['   ', '١٢٣', 'сто', '9'.repeat(400), '1e3', '0.000000001', '-5'];
     await fill(page, '#ticket', { type: 'STOP_LIMIT' });
     for (const form of ['#ticket', '#change-form']) {
-      if (form !== '#ticket') await page.getByRole('button', { name: 'Change buy 100' }).click();
+      if (form !== '#ticket') await push(page.getByRole('button', { name: 'Change buy 100' }));
       await fill(page, form, good);
       for (const [name, valid] of Object.entries(good)) {
         for (const text of bad) {

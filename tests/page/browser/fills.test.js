@@ -2,6 +2,7 @@
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { push } from './finger.js';
 import { change, isReady, notices, showList, useScenarios } from './scenario.js';
 import { sees } from './visitor.js';
 
@@ -95,10 +96,10 @@ test('Cancel all keeps the notice of a fill, and its own goes with the next open
   play(async (page, exchange) => {
     const { orderId } = exchange.enter({ quantity: '20', price: '24.50' });
     await sees(page, '#lists', 'Open orders 1');
-    await page.locator('#cancel-all').click();
+    await push(page.locator('#cancel-all'));
     exchange.fill(orderId, 5);
     await sees(page, '#news', 'Bought 5 of 20 at 24.50. The rest is open.');
-    await page.getByRole('button', { name: 'Cancel them' }).click();
+    await push(page.getByRole('button', { name: 'Cancel them' }));
     await sees(page, '#news', 'All orders. None is open any more.');
     await sees(page, '#news', 'Bought 5 of 20 at 24.50. The rest is canceled');
     exchange.enter({ quantity: '12', price: '24.40' });

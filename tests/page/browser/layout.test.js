@@ -4,6 +4,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { violations } from './axe.js';
+import { push } from './finger.js';
 import { refusal } from './orders.js';
 import { fill, showList, useScenarios } from './scenario.js';
 import { sees } from './visitor.js';
@@ -94,7 +95,7 @@ for (const viewport of SIZES) {
       for (const code of ['STOP_PRICE_PASSED', 'INSUFFICIENT_FUNDS']) {
         exchange.refusal = refusal(422, code);
         await fill(page, '#ticket', { quantity: code === 'STOP_PRICE_PASSED' ? '100' : '200' });
-        await page.locator('#send').click();
+        await push(page.locator('#send'));
         await sees(page, '#problem', 'Not entered.');
         await inspect(page, code.toLowerCase());
         await assertInSight(page.locator('#problem'));

@@ -3,6 +3,7 @@
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { push } from './finger.js';
 import { refusal } from './orders.js';
 import { change, fill, isReady, notices, useScenarios } from './scenario.js';
 import { sees } from './visitor.js';
@@ -24,7 +25,7 @@ async function sendIntoDoubt(page, exchange) {
   exchange.answersToLose = Infinity;
   exchange.publishesOrders = false;
   await page.route(QUERIES, (route) => route.abort());
-  await page.locator('#send').click();
+  await push(page.locator('#send'));
   await sees(page, '#news', IN_DOUBT);
 }
 
@@ -47,7 +48,7 @@ test('the stream tells that an order without an answer has filled', () =>
     exchange.answersToLose = Infinity;
     exchange.fillsAtEntry = true;
     await page.route(QUERIES, (route) => route.abort());
-    await page.locator('#send').click();
+    await push(page.locator('#send'));
     await sees(page, '#news', /^12:00:00 ACME Acme Corp: Bought 100 at 25\.05\.$/);
     assert.equal(await page.locator('#problem').textContent(), '');
     assert.equal(exchange.ended.length, 1);
@@ -91,12 +92,12 @@ test('an order that never arrived is called so, and its late arrival does not do
       delayed = route.request().postDataJSON();
       return route.abort();
     });
-    await page.locator('#send').click();
+    await push(page.locator('#send'));
     await sees(page, '#news', 'Buy 100 at 25.05. Not entered. You can send it again.');
     await page.unrouteAll();
     exchange.publishesOrders = false;
     exchange.enter(delayed);
-    await page.locator('#send').click();
+    await push(page.locator('#send'));
     await sees(page, '#news', /^ACME Acme Corp: Buy 100 at 25\.05\. Accepted\.$/);
     assert.equal(exchange.orders.size, 1);
   }));
@@ -130,7 +131,7 @@ test('a cancel whose answers are lost is repeated until its outcome is known', (
   play(async (page, exchange) => {
     exchange.enter({ quantity: '100', price: '24.50' });
     await page.route('**/v1/order/*', (route) => route.abort());
-    await page.getByRole('button', { name: 'Cancel buy 100' }).click();
+    await push(page.getByRole('button', { name: 'Cancel buy 100' }));
     await sees(page, '#news', 'Buy 100 at 24.50. No answer yet. Still trying to cancel it.');
     await page.unrouteAll();
     await sees(page, '#news', 'ACME Acme Corp: Buy 100 at 24.50. Canceled.');
@@ -141,8 +142,8 @@ test('a cancel of all orders that got lost says how many are open, until they ar
   play(async (page, exchange) => {
     const { orderId } = exchange.enter({ quantity: '100', price: '24.50' });
     await page.route('**/v1/orders', (route) => route.abort());
-    await page.locator('#cancel-all').click();
-    await page.getByRole('button', { name: 'Cancel them' }).click();
+    await push(page.locator('#cancel-all'));
+    await push(page.getByRole('button', { name: 'Cancel them' }));
     await sees(page, '#send', 'Checking your last request');
     await sees(page, '#news', 'All orders. Still open: 1. Cancel them again.');
     exchange.fill(orderId, 100);
@@ -153,7 +154,7 @@ test('a slow refusal names its symbol, and does not appear in the ticket of anot
   play(async (page, exchange) => {
     exchange.refusal = refusal(422, 'RESTRICTED');
     const release = await holdBack(page);
-    await page.locator('#send').click();
+    await push(page.locator('#send'));
     await page.locator('[data-symbol="BRK A"]').click();
     await sees(page, '#head', 'BRK A');
     release();
@@ -181,7 +182,7 @@ test("a change's refusal is in its dialog, or in a notice if that was closed", (
 test('a refusal goes once its cause is gone', () =>
   play(async (page, exchange) => {
     exchange.refusal = refusal(422, 'INSUFFICIENT_FUNDS');
-    await page.locator('#send').click();
+    await push(page.locator('#send'));
     await sees(page, '#problem', 'ACME: Not entered. You had too little free cash');
     const balances = [{ currency: 'USD', amount: '90000.00', free: '90000.00' }];
     const account = exchange.account && { ...exchange.account, balances };
@@ -191,7 +192,7 @@ test('a refusal goes once its cause is gone', () =>
     await page.reload();
     await isReady(page);
     exchange.refusal = refusal(422, 'HALTED');
-    await page.locator('#send').click();
+    await push(page.locator('#send'));
     await sees(page, '#problem', 'Trading was halted');
     /** @param {'HALTED' | 'CONTINUOUS'} phase */
     const begin = (phase) =>

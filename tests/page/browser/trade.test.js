@@ -3,6 +3,7 @@
 import assert from 'node:assert/strict';
 import { after, before, beforeEach, test } from 'node:test';
 import { TestExchange } from './exchange.js';
+import { push } from './finger.js';
 import { sees, useBrowser } from './visitor.js';
 
 const visit = useBrowser();
@@ -112,14 +113,14 @@ test('an order whose responses are lost is retried and entered once', () =>
       exchange.answersToLose = 2;
       exchange.publishesOrders = false;
       await sees(page, '#send', 'Buy 100 at 25.05');
-      await page.locator('#send').click();
+      await push(page.locator('#send'));
       await sees(page, '#news', 'Buy 100 at 25.05. Accepted.');
       assert.equal(exchange.received.length, 3);
       assert.equal(exchange.orders.size, 1);
 
       exchange.answersToLose = Infinity;
       await page.locator('#ticket [name=quantity]').fill('110');
-      await page.locator('#send').click();
+      await push(page.locator('#send'));
       await sees(page, '#news', 'Buy 110 at 25.05. Accepted.');
       assert.equal(exchange.orders.size, 2);
     },
@@ -132,16 +133,16 @@ test('a cancel is repeated while order entry is unavailable, but not for ever', 
     async (page) => {
       await sees(page, '#send', 'Buy 100 at 25.05');
       for (const name of ['Cancel all', 'Cancel buy 100 ACME']) {
-        await page.locator('#send').click();
+        await push(page.locator('#send'));
         await sees(page, '#lists', 'Open orders 1');
         exchange.cancelsToRefuse = 2;
         await page.getByRole('button', { name }).press('Enter');
         if (name === 'Cancel all') await page.getByText('Cancel them').press('Enter');
         await sees(page, '#lists', 'Open orders 0');
       }
-      await page.locator('#send').click();
+      await push(page.locator('#send'));
       exchange.cancelsToRefuse = Infinity;
-      await page.locator('#cancel-all').click();
+      await push(page.locator('#cancel-all'));
       await page.getByText('Cancel them').press('Enter');
       await sees(page, '#news', 'Not canceled. The exchange was not available.');
       await sees(page, '#lists', 'Open orders 1');
@@ -153,7 +154,7 @@ test('an order that is canceled at once says so', () =>
   visit(address, async (page) => {
     await sees(page, '#send', 'Buy 100 at 25.05');
     await page.locator('#ticket [name=timeInForce]').selectOption('IOC');
-    await page.locator('#send').click();
+    await push(page.locator('#send'));
     await sees(page, '#news', 'Bought nothing: nobody sells at this price.');
   }));
 
@@ -194,7 +195,7 @@ test('one press is one order, the typed price stays, and the fee is shown', () =
   visit(address, async (page) => {
     await sees(page, '#ticket', /Fee, up to\s*0\.76 USD/);
     await page.locator('#ticket [name=price]').fill('24.90');
-    await page.locator('#send').dblclick({ delay: 300 });
+    await push(page.locator('#send'), () => page.locator('#send').dblclick({ delay: 300 }));
     await sees(page, '#lists', 'Open orders 1');
     await page.keyboard.press('b');
     await page.keyboard.type('200');
@@ -216,21 +217,23 @@ test('a far price and most of the cash ask first, and Enter goes back', () =>
     await page.keyboard.press('Enter');
     await sees(page, '#confirm', /902\.0 % above .* 52 % of your free cash/);
     await page.keyboard.press('Enter');
-    await page.locator('#send').click();
+    await push(page.locator('#send'));
     assert.equal(exchange.received.length, 0);
-    await page.getByText('Send it').click();
+    await push(page.getByText('Send it'));
     await sees(page, '#lists', 'Open orders 1');
   }));
 
 test('a button keeps its order while the list changes, and a bust is shown', () =>
   visit(address, async (page) => {
     await sees(page, '#send', 'Buy 100 at 25.05');
-    await page.locator('#send').click();
+    await push(page.locator('#send'));
     await page.getByRole('button', { name: 'Cancel buy 100 ACME' }).hover();
     await page.keyboard.type('b200\n');
     await sees(page, '#lists', 'Open orders 2');
-    await page.mouse.down();
-    await page.mouse.up();
+    await push(page.getByRole('button', { name: 'Cancel buy 100 ACME' }), async () => {
+      await page.mouse.down();
+      await page.mouse.up();
+    });
     await sees(page, '#lists', 'Open orders 1');
     const [left] = exchange.orders.values();
     assert.equal(left.quantity, '200');
@@ -249,7 +252,7 @@ test('a button keeps its order while the list changes, and a bust is shown', () 
 test('a bust replaces the notice of its fill, and a phone shows new notices from the top', () =>
   visit(address, async (page) => {
     await sees(page, '#send', 'Buy 100 at 25.05');
-    await page.locator('#send').click();
+    await push(page.locator('#send'));
     await sees(page, '#lists', 'Open orders 1');
     const [order] = exchange.orders.values();
     const fill = (/** @type {string} */ orderId, /** @type {number} */ busted) => {
@@ -282,7 +285,7 @@ test('a market order asks again if its price has become worse during the questio
     exchange.offer('SELL', '45.00', 100);
     await sees(page, '#ladder', '45.00');
     await page.locator('#ticket [name=type]').selectOption('MARKET');
-    await page.locator('#send').click();
+    await push(page.locator('#send'));
     await sees(page, '#confirm', /ACME Acme Corp: Buy 100 at market.*27\.00 is 8\.0 % above/s);
     exchange.offer('SELL', '27.00', 0);
     await sees(page, '#ticket', 'about 4,500.00');
@@ -305,7 +308,7 @@ test('the odd lot that a split has left can be sold, and no other', () =>
     await sees(page, '#problem', 'multiple of 10');
     await page.locator('#ticket [name=side][value=SELL]').check({ force: true });
     await sees(page, '#ticket', /Free shares\s*133/);
-    await page.locator('#send').click();
+    await push(page.locator('#send'));
     await sees(page, '#orders', /Sell.*133/s);
   }));
 
@@ -327,7 +330,7 @@ test('the typed price stays when the instrument gets a new symbol', () =>
 test('an order that ended in an outage is looked up, and its outcome is told', () =>
   visit(address, async (page) => {
     await sees(page, '#send', 'Buy 100 at 25.05');
-    await page.locator('#send').click();
+    await push(page.locator('#send'));
     await sees(page, '#lists', 'Open orders 1');
     const [order] = exchange.orders.values();
     exchange.ended = [{ ...order, status: 'CANCELED', cancelReason: 'CORPORATE_ACTION' }];
@@ -340,7 +343,7 @@ test('an order that ended in an outage is looked up, and its outcome is told', (
 test('of very many open orders, those of the selected symbol are listed', () =>
   visit(address, async (page) => {
     await sees(page, '#send', 'Buy 100 at 25.05');
-    await page.locator('#send').click();
+    await push(page.locator('#send'));
     await sees(page, '#lists', 'Open orders 1');
     const [oldest] = exchange.orders.values();
     const orders = Array.from({ length: 600 }, (_, at) => ({

@@ -8,6 +8,7 @@ import { createInterface } from 'node:readline';
 
 import { violations } from '../browser/axe.js';
 import { openBrowser } from '../browser/chromium.js';
+import { push } from '../browser/finger.js';
 import { sees } from '../browser/visitor.js';
 
 const [address, width] = [process.argv[2], Number(process.argv[3])];
@@ -57,7 +58,7 @@ async function fill(form, values) {
 /** @param {Record<string, string>} values */
 async function order(values) {
   await fill('#ticket', values);
-  await page.locator('#send').click();
+  await push(page.locator('#send'));
 }
 
 /**
@@ -141,7 +142,7 @@ await inspect('trade');
 await page.getByRole('button', { name: 'Change buy 100' }).press('Enter');
 await fill('#change', { price: '200000' });
 await inspect('change');
-await press('Change the order');
+await push(page.getByRole('button', { name: 'Change the order', exact: true }));
 await sees(page, '#orders', /200,000\s*GTC\s*100/);
 await open('chart');
 await page.getByText('1d', { exact: true }).click();
@@ -177,8 +178,8 @@ assert.match(await readFile(await file.path(), 'utf8'), /\(Seoul\)[^]*"KRW",.*,t
 await inspect('account');
 
 await open('trade');
-await press('Cancel all');
-await press('Cancel them');
+await push(page.getByRole('button', { name: 'Cancel all', exact: true }));
+await push(page.getByRole('button', { name: 'Cancel them', exact: true }));
 await sees(page, '#lists', 'Open orders 0');
 
 // A stop-loss order, which a dividend cancels while the customer is signed out.

@@ -7,6 +7,7 @@ import assert from 'node:assert/strict';
 import { createInterface } from 'node:readline';
 
 import { openBrowser } from '../browser/chromium.js';
+import { push } from '../browser/finger.js';
 import { change, fill, isReady, notices, showList } from '../browser/scenario.js';
 import { sees } from '../browser/visitor.js';
 
@@ -52,7 +53,7 @@ async function signIn() {
 async function order(side, values) {
   await page.locator(`#ticket .${side}`).click();
   await fill(page, '#ticket', values);
-  await page.locator('#send').click();
+  await push(page.locator('#send'));
 }
 
 /** @param {string} name */
@@ -133,7 +134,7 @@ async function failOverInDoubt() {
 
 /** After a sign-out and a restart, only the fill in between is news. */
 async function signOutAndRestart() {
-  await page.locator('#send:enabled').click();
+  await push(page.locator('#send:enabled'));
   await sees(page, '#lists', 'Open orders 1');
   await page.locator('#me-link').click();
   await Promise.all([page.waitForEvent('load'), page.locator('#leave').click()]);

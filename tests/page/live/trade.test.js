@@ -5,6 +5,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { violations } from '../browser/axe.js';
+import { push } from '../browser/finger.js';
 import { sees, useBrowser } from '../browser/visitor.js';
 
 /** @import { Page } from 'playwright-core' */
@@ -43,7 +44,7 @@ test('buy from another broker, leave an order in the book, cancel it', () =>
       await sees(page, '#ladder .mine', /23\.00\s*40/);
       assert.deepEqual(await bookOf(page), await bookOverRest(page));
 
-      await page.getByRole('button', { name: 'Cancel buy 40 ACME' }).click();
+      await push(page.getByRole('button', { name: 'Cancel buy 40 ACME' }));
       await sees(page, '#orders-empty', 'No open orders');
       await sees(page, '#spread', 'no orders');
       assert.deepEqual(await bookOf(page), await bookOverRest(page));
