@@ -218,17 +218,60 @@ test("a customer without cash reads that, finds nobody's receipt, and is told of
   });
 });
 
-test('a sign-out that no server hears marks the browser, until one does', () =>
+test('a sign-out is shown and marks the browser until a server has ended the session', () =>
   atAccount(
-    (page) => page.route('**/v1/session', (route) => route.abort()),
+    async () => {},
     async (page) => {
+      const { promise: isAnswered, resolve: fail } = Promise.withResolvers();
+      let attempts = 0;
+      await page.route('**/v1/session', async (route) => {
+        await isAnswered;
+        attempts += 1;
+        await (attempts === 1 ? route.abort() : refuse(route, 503, 'UNAVAILABLE'));
+      });
       await sees(page, '#cash-title', 'Account 1001');
-      await Promise.all([page.waitForEvent('load'), press(page, 'Sign out')]);
+      await press(page, 'Sign out');
+      await sees(page, '#leaving', 'Signing out.');
+      exchange.account = null;
+      await Promise.all([page.waitForEvent('load'), fail(null)]);
+      for (let more = 0; more < 2; more += 1) await page.waitForResponse('**/v1/session');
+      await sees(page, '#leaving', 'Signing out.');
       assert.equal(await page.evaluate(() => document.cookie), 'rialto-signed-out=1');
       await page.route('**/v1/session', (route) => route.fulfill({ status: 204 }));
-      await page.waitForFunction(() => document.cookie === '');
+      await sees(page, '#leaving', 'Signed out.');
+      assert.equal(await page.evaluate(() => document.cookie), '');
     },
   ));
+
+test('the failure of a sign-in link is told once', () =>
+  visit(`${address}?link=ACCOUNT_SUSPENDED#me`, async (page) => {
+    await sees(page, '#link-problem', 'was suspended when you opened it');
+    await page.reload();
+    await sees(page, '#cash-title', 'Account 1001');
+    assert.equal(await page.locator('#link-problem').textContent(), '');
+  }));
+
+test('on a phone, the refusal of an application is on the screen', () => {
+  exchange.account = null;
+  const receipt = { applicationId: '7', secret: SECRET };
+  return atAccount(
+    async (page) => {
+      await page.route('**/v1/application', (route) => answer(route, receipt));
+      await page.route('**/v1/application/7', (route) => answer(route, { status: 'REFUSED' }));
+    },
+    async (page) => {
+      await fill(page, '#apply', APPLICANT);
+      await page.getByRole('button', { name: 'Apply' }).tap();
+      await sees(page, '#application', 'Application 7 was refused.');
+      const isInSight = await page.locator('#application').evaluate((line) => {
+        const { x, y, height } = line.getBoundingClientRect();
+        return document.elementFromPoint(x + 20, y + height / 2) === line;
+      });
+      assert.ok(isInSight);
+    },
+    PHONE,
+  );
+});
 
 test('History lists the trading day with times, and shows a bust on a further page', () => {
   /** @type {Fill} */
@@ -275,7 +318,13 @@ test('the statement of an open day says up to when it runs, and an incomplete on
     { ...row, kind: 'opening', time: NOON },
     { ...row, kind: 'closing', time: 0 },
   ];
-  const statement = { account: '1001', date: '2026-01-14', upTo: NOON + 61_000, movements };
+  const statement = {
+    account: '1001',
+    date: '2026-01-14',
+    upTo: NOON + 61_000,
+    isFinal: false,
+    movements,
+  };
   let isBehind = true;
   return atAccount(
     (page) =>

@@ -94,7 +94,7 @@ test('Cancel all asks first, names the symbols and the stop orders, and Enter go
     await push(page.locator('#cancel-all'));
     assert.equal(exchange.orders.size, 2);
     await push(page.getByRole('button', { name: 'Cancel them' }));
-    await sees(page, '#news', 'All orders. None is open any more.');
+    await sees(page, '#news', '2 orders. None of them is open any more.');
     assert.equal(exchange.orders.size, 0);
   }));
 
@@ -115,6 +115,10 @@ test('a stop order shows its state, is in the book once triggered, and can be re
     const terms = { quantity: '50', stopPrice: '24.50', protectionPrice: '25.20' };
     const { orderId } = exchange.enter({ side: 'SELL', ...terms });
     await sees(page, '#orders tr', /25\.20\s*stop 24\.50 waiting/);
+    await page.getByRole('button', { name: 'Change sell 50' }).press('Enter');
+    await fill(page, '#change', { stopPrice: '24.00' });
+    await sees(page, '#change-result', 'sell 50, stop 24.00, limit 21.60.');
+    await page.keyboard.press('Escape');
     exchange.trigger(orderId);
     await sees(page, '#orders tr', /25\.20\s*stop 24\.50 triggered/);
     await sees(page, '#ladder .mine', /25\.20\s*50/);
@@ -156,7 +160,10 @@ test('a stop order takes no part in an auction, and is listed once as a stop', (
     const row = { symbol: 'ACME', phase: /** @type {const} */ ('OPENING_AUCTION'), indicative };
     exchange.send({ channel: 'instruments', type: 'change', rows: [row] });
     await sees(page, '#send', 'in the auction');
-    await fill(page, '#ticket', { type: 'STOP', stopPrice: '25.50' });
+    await fill(page, '#ticket', { type: 'STOP', stopPrice: '' });
+    await page.keyboard.press('ArrowUp');
+    await sees(page, '#send', 'stop 25.05');
+    await fill(page, '#ticket', { stopPrice: '25.50' });
     await sees(page, '#send', /^ACME: Buy 100, stop 25\.50, limit 28\.05$/);
     await page.keyboard.press('Enter');
     await push(page.getByRole('button', { name: 'Cancel buy 100 ACME, stop 25.50' }));

@@ -31,7 +31,8 @@ function isExecutable(path) {
   }
 }
 
-export function openBrowser() {
+/** @param {string[]} [options] of its command line */
+export function openBrowser(options = []) {
   return chromium.launch({
     executablePath: findChromium(),
     // Chromium does not start as root with its sandbox.
@@ -44,6 +45,7 @@ export function openBrowser() {
       '--disable-background-networking',
       '--disable-component-update',
       '--disable-sync',
+      ...options,
     ],
   });
 }

@@ -7,6 +7,7 @@ import { setTimeout as pause } from 'node:timers/promises';
 
 export const PHONE = { viewport: { width: 375, height: 553 }, hasTouch: true, isMobile: true };
 const PAUSE_MS = 250;
+const SETTLED_MS = 800;
 const ATTEMPTS = 240;
 
 /**
@@ -51,6 +52,8 @@ export async function tapTwice(page, point, between) {
     });
     await input.send('Input.dispatchTouchEvent', { type: 'touchEnd', touchPoints: [], timestamp });
   };
+  // Only what the first touch brings about may count as a move.
+  await pause(SETTLED_MS);
   const first = Date.now();
   await tap(first);
   await between();

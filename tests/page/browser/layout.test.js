@@ -4,7 +4,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { violations } from './axe.js';
-import { push } from './finger.js';
+import { PHONE, push } from './finger.js';
 import { refusal } from './orders.js';
 import { fill, showList, useScenarios } from './scenario.js';
 import { sees } from './visitor.js';
@@ -139,3 +139,30 @@ for (const viewport of SIZES) {
       }
     }, options));
 }
+
+test("at 1280 x 800 the candle's readout is whole", () =>
+  play(
+    async (page) => {
+      await sees(page, '#candle', /V 100$/);
+      const isWhole = await page
+        .locator('#candle')
+        .evaluate((it) => it.scrollWidth <= it.clientWidth);
+      assert.ok(isWhole);
+      await inspect(page, 'readout');
+    },
+    { viewport: { width: 1280, height: 800 } },
+  ));
+
+test('on a small phone the price axis has more than the last price', () =>
+  play(async (page) => {
+    await page.addInitScript(() => {
+      const { fillText } = CanvasRenderingContext2D.prototype;
+      CanvasRenderingContext2D.prototype.fillText = function (text, x, y) {
+        if (/^2\d\.\d\d$/.test(text) && text !== '25.00') document.body.dataset.price = text;
+        fillText.call(this, text, x, y);
+      };
+    });
+    await page.reload();
+    await page.locator('body[data-price]').waitFor();
+    await inspect(page, 'axis');
+  }, PHONE));

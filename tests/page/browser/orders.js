@@ -197,7 +197,7 @@ export class TestOrders {
       time: this.now,
       bustedQuantity: '0',
     };
-    this.#put({ ...old, status: 'REPLACED' }, order);
+    this.#put({ ...old, status: 'REPLACED', replacedBy: order.orderId }, order);
     return { status: 200, body: { ...order, exchangeNs: 9270 } };
   }
 

@@ -5,7 +5,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { push } from './finger.js';
 import { refusal } from './orders.js';
-import { change, fill, isReady, notices, useScenarios } from './scenario.js';
+import { change, fill, holdBack, isReady, notices, useScenarios } from './scenario.js';
 import { sees } from './visitor.js';
 
 /** @import { Page } from 'playwright-core' */
@@ -27,20 +27,6 @@ async function sendIntoDoubt(page, exchange) {
   await page.route(QUERIES, (route) => route.abort());
   await push(page.locator('#send'));
   await sees(page, '#news', IN_DOUBT);
-}
-
-/**
- * Holds back the next order or change. Returns the function that lets it go.
- *
- * @param {Page} page
- */
-async function holdBack(page) {
-  let release = () => {};
-  const released = new Promise((resolve) => {
-    release = () => resolve(null);
-  });
-  await page.route(/\/v1\/order(\/\d+)?$/, (route) => released.then(() => route.continue()));
-  return release;
 }
 
 test('the stream tells that an order without an answer has filled', () =>
@@ -132,22 +118,10 @@ test('a cancel whose answers are lost is repeated until its outcome is known', (
     exchange.enter({ quantity: '100', price: '24.50' });
     await page.route('**/v1/order/*', (route) => route.abort());
     await push(page.getByRole('button', { name: 'Cancel buy 100' }));
-    await sees(page, '#news', 'Buy 100 at 24.50. No answer yet. Still trying to cancel it.');
+    await sees(page, '#news', 'Buy 100 at 24.50. No answer yet. Still trying to cancel.');
     await page.unrouteAll();
     await sees(page, '#news', 'ACME Acme Corp: Buy 100 at 24.50. Canceled.');
     assert.equal(exchange.orders.size, 0);
-  }));
-
-test('a cancel of all orders that got lost says how many are open, until they are not', () =>
-  play(async (page, exchange) => {
-    const { orderId } = exchange.enter({ quantity: '100', price: '24.50' });
-    await page.route('**/v1/orders', (route) => route.abort());
-    await push(page.locator('#cancel-all'));
-    await push(page.getByRole('button', { name: 'Cancel them' }));
-    await sees(page, '#send', 'Checking your last request');
-    await sees(page, '#news', 'All orders. Still open: 1. Cancel them again.');
-    exchange.fill(orderId, 100);
-    await sees(page, '#news', /^[^.]*Bought 100 at 24\.50\.$/);
   }));
 
 test('a slow refusal names its symbol, and does not appear in the ticket of another', () =>
@@ -155,6 +129,7 @@ test('a slow refusal names its symbol, and does not appear in the ticket of anot
     exchange.refusal = refusal(422, 'RESTRICTED');
     const release = await holdBack(page);
     await push(page.locator('#send'));
+    await sees(page, '#news', 'Buy 100 at 25.05. Sent. Waiting for the exchange.');
     await page.locator('[data-symbol="BRK A"]').click();
     await sees(page, '#head', 'BRK A');
     release();
@@ -188,6 +163,11 @@ test('a refusal goes once its cause is gone', () =>
     const account = exchange.account && { ...exchange.account, balances };
     exchange.send({ channel: 'account', type: 'change', account });
     await page.locator('#problem').waitFor({ state: 'hidden' });
+
+    await page.locator('#ticket .sell').click();
+    await fill(page, '#ticket', { quantity: '700' });
+    await page.keyboard.press('Enter');
+    await sees(page, '#problem', 'ACME: Not entered. You had too few free shares: 650.');
 
     await page.reload();
     await isReady(page);

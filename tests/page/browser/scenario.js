@@ -83,3 +83,14 @@ export async function showList(page, list, count) {
 
 /** @param {Page} page */
 export const notices = (page) => page.locator('#news p').allTextContents();
+
+/**
+ * Holds back all orders, changes and cancels. Returns the function that lets them go.
+ *
+ * @param {Page} page
+ */
+export async function holdBack(page) {
+  const { promise, resolve } = Promise.withResolvers();
+  await page.route(/\/v1\/order(\/\d+)?$/, (route) => promise.then(() => route.continue()));
+  return () => resolve(null);
+}

@@ -79,28 +79,21 @@ test('a second touch sends nothing when a dialog has closed above the button', (
 
 test('a touch cancels nothing when its row has just got another order', () =>
   play(async (page, exchange) => {
-    await open(page, 'trade');
-    const orders = ['24.10', '24.20', '24.30'].map((price) =>
-      exchange.enter({ quantity: '100', price }),
-    );
-    await sees(page, '#lists', 'Open orders 3');
+    const prices = ['24.10', '24.20', '24.30'];
+    const newest = prices.map((price) => exchange.enter({ quantity: '100', price }))[2];
+    // A reload removes their notices, whose end would move the list.
+    await sees(page, '#news', '24.30');
     await page.reload();
     await open(page, 'trade');
+    await sees(page, '#orders tr:first-child', '24.30');
     const cancel = page.locator('#orders [data-cell=cancel]').first();
     await cancel.evaluate((it) => it.scrollIntoView({ block: 'center' }));
-    await sees(page, '#orders tr:first-child', '24.30');
-    await cancel.evaluate((it) => it.scrollIntoView({ block: 'center' }));
-    const [box, row] = [await boxOf(cancel), await boxOf(page.locator('#orders tr').first())];
-    // The first touch only marks the time: it is beside the buttons.
-    const beside = { x: row.x + 10, y: row.y + 10 };
-    await tapTwice(page, beside, async () => {
-      exchange.answerOrders(
-        'DELETE',
-        new URL(`http://localhost/v1/order/${orders[2].orderId}`),
-        null,
-      );
+    // The first touch only marks the time. It is beside the buttons.
+    const [point, button] = [shared(await boxOf(page.locator('.brand'))), await boxOf(cancel)];
+    await tapTwice(page, point, async () => {
+      exchange.answerOrders('DELETE', new URL(`http://localhost/v1/order/${newest.orderId}`), null);
       await sees(page, '#orders tr:first-child', '24.20');
-      Object.assign(beside, shared(box));
+      Object.assign(point, shared(button));
     });
     await sees(page, '#miss', MISS);
     assert.equal(exchange.orders.size, 2);

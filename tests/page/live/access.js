@@ -69,11 +69,15 @@ async function order(side, quantity) {
   assert.equal(status, 201);
 }
 
-async function signOut() {
+async function beginSignOut() {
   await open('me');
   await Promise.all([page.waitForEvent('load'), press(page, 'Sign out')]);
-  const cookies = await page.context().cookies();
-  assert.ok(!cookies.some(({ name }) => name === 'rialto-session'));
+}
+
+async function signOut() {
+  await beginSignOut();
+  await page.waitForFunction(() => document.cookie === '');
+  assert.deepEqual(await page.context().cookies(), []);
 }
 
 async function overHttps() {
@@ -97,6 +101,8 @@ async function overHttps() {
   await exchange('next day');
   await order('SELL', '3');
   await order('BUY', '5');
+  await page.reload();
+  await sees(page, '#lists', 'Fills 4');
   await open('me');
   await sees(page, '#past tr:nth-child(4)', /Buy\s*25\.00/);
   await fill(page, '#history', { kind: 'execution' });
@@ -105,7 +111,8 @@ async function overHttps() {
   const download = () => press(page, 'Download the statement');
   const [file] = await Promise.all([page.waitForEvent('download'), download()]);
   const statement = await readFile(await file.path(), 'utf8');
-  assert.match(statement, /trade,175\.00,[^]*,closing,[^]*trade,75\.00,[^]*,balance so far,/);
+  assert.match(statement, /trade,175\.00,.*"ACME"[^]*trade,75\.00,[^]*,balance so far,/);
+  assert.doesNotMatch(statement, /,closing,/);
 
   await exchange('suspend 1001');
   await sees(page, '#standing', /Your account is suspended.*canceled your open orders/);
@@ -145,11 +152,32 @@ async function withoutQuorum() {
   await sees(page, '#link', 'Stalled');
   await sees(page, '#system .unknown', /not known[^]*no quorum/);
   assert.ok(await page.locator('#cluster').isHidden());
-  await signOut();
+  await beginSignOut();
+  await sees(page, '#leaving', 'Signing out.');
+  assert.notEqual(await page.evaluate(async () => (await fetch('/v1/account')).status), 200);
+}
+
+async function withStoppedNode() {
+  const site = `http://${address}`;
+  await signIn(site);
+  const [{ name, value }] = await page.context().cookies();
+  const ask = () => fetch(`${site}/v1/account`, { headers: { cookie: `${name}=${value}` } });
+  assert.equal((await ask()).status, 200);
+  await exchange('stop');
+  await beginSignOut();
+  await sees(page, '#leaving', 'Signing out.');
+  await exchange('go on');
+  await sees(page, '#leaving', 'Signed out.');
+  assert.equal((await ask()).status, 401);
 }
 
 /** @type {Record<string, () => Promise<void>>} */
-const SCENARIOS = { https: overHttps, proxy: throughProxy, quorum: withoutQuorum };
+const SCENARIOS = {
+  https: overHttps,
+  proxy: throughProxy,
+  quorum: withoutQuorum,
+  stopped: withStoppedNode,
+};
 await SCENARIOS[scenario]();
 await browser.close();
 process.stdin.destroy();

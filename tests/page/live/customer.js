@@ -163,7 +163,7 @@ await sees(page, '#send', 'Closed');
 await sees(page, '#lists', 'Open orders 1');
 await exchange('day-start');
 await sees(page, '#send', 'Buy 100 at 199,500');
-await sees(page, '#lists', /Open orders\s+1\s+Fills\s+0/);
+await sees(page, '#lists', /Open orders\s+1\s+Fills\s+3/);
 await sees(page, '#news', /Buy 5, stop 205,000\. Expired/);
 assert.doesNotMatch(await page.locator('#news').innerText(), /Buy 100.*(Expired|Canceled)/);
 await press('Got it');

@@ -1,4 +1,4 @@
-// A reverse proxy on loopback that ends TLS, as an operator puts one before the API server.
+// A reverse proxy on loopback that ends TLS, and names no scheme.
 
 import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
@@ -15,7 +15,6 @@ const read = (name) => readFileSync(new URL(`../../tls/${name}`, import.meta.url
 const headersOf = ({ headers, socket }) => ({
   ...headers,
   'x-forwarded-for': String(socket.remoteAddress),
-  'x-forwarded-proto': 'https',
 });
 
 /**

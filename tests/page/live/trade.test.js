@@ -68,6 +68,7 @@ test('the API reference lists every endpoint', () =>
     await sees(page, 'article#post-v1-order', 'Enters an order');
     await page.getByRole('link', { name: 'NewOrder' }).click();
     await sees(page, 'article#NewOrder', 'clientOrderId');
+    await sees(page, 'article small', /Example: \[\["/);
     const paths = await page.evaluate(async () => {
       const answer = await fetch('/openapi.json');
       return Object.keys((await answer.json()).paths);

@@ -158,6 +158,7 @@ export type Order = {
   clientOrderId?: string | null;
   /** The order that a change has ended to make this one, which has its fills too. */
   replaces?: string | null;
+  replacedBy?: string | null;
   time: number;
   symbol: string;
   instrumentId?: string;
@@ -195,6 +196,7 @@ export type Fill = {
   instrumentId?: string;
   executionId?: string;
   busted?: boolean;
+  corrected?: boolean;
 };
 
 /** Median, 99th percentile and maximum; 0 until the first order is measured. */
@@ -305,7 +307,14 @@ export type Holding = Record<
 > &
   Record<'costQuantity' | 'cost' | 'profit', string | null>;
 
-export type Statement = { account: string; date: string; upTo: number; movements: Movement[] };
+export type Statement = {
+  account: string;
+  date: string;
+  upTo: number;
+  /** Whether a later date has begun. */
+  isFinal: boolean;
+  movements: Movement[];
+};
 
 /** A row of `GET /v1/account/statement`. The last rows of an open day have the time 0. */
 export type Movement = Record<'asset' | 'kind' | 'amount' | 'balance', string> & {

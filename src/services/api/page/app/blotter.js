@@ -28,12 +28,16 @@ export class Blotter {
   orders = new Map();
   /** Newest first. A changed order goes on in its replacement, and is not here. @type {Order[]} */
   ended = [];
-  /** Newest first. @type {Fill[]} */
+  /** Of all sessions of the date, newest first. @type {Fill[]} */
   fills = [];
   news = new News();
 
-  /** The time of each order's last fill. @type {Map<string, number>} */
-  #fillTimes = new Map();
+  /** What the stream has told, which is of this session only. @type {Fill[]} */
+  #streamed = [];
+  /** What REST has told of the date. Its rows may be older than the stream's. @type {Fill[]} */
+  #ofDate = [];
+  /** By the id of the order. @type {Map<string, Fill>} */
+  #lastFills = new Map();
   /** The id of each changed order's replacement. @type {Map<string, string>} */
   #replacements = new Map();
   #pending;
@@ -49,14 +53,20 @@ export class Blotter {
    * @param {string} orderId
    */
   order(orderId) {
-    let id = orderId;
-    while (this.#replacements.has(id)) id = /** @type {string} */ (this.#replacements.get(id));
+    const id = this.latestId(orderId);
     return this.orders.get(id) ?? this.ended.find((order) => order.orderId === id);
   }
 
+  /** @param {string} orderId of an order that may have been changed since */
+  latestId(orderId) {
+    let id = orderId;
+    while (this.#replacements.has(id)) id = /** @type {string} */ (this.#replacements.get(id));
+    return id;
+  }
+
   /** @param {Order} order */
-  lastFillTime({ orderId, replaces }) {
-    return this.#fillTimes.get(orderId) ?? this.#fillTimes.get(replaces ?? '');
+  lastFill({ orderId, replaces }) {
+    return this.#lastFills.get(orderId) ?? this.#lastFills.get(replaces ?? '');
   }
 
   /**
@@ -71,7 +81,6 @@ export class Blotter {
       const isUndecided = isSnapshot && this.#hasUnknownPast(order);
       if (isNews && !isUndecided) this.#tell(order, isSnapshot);
     }
-    this.news.dropObsolete(this.orders);
   }
 
   /**
@@ -82,8 +91,8 @@ export class Blotter {
    * @param {Order & Partial<OrderResponse>} order
    */
   takeAnswer(request, order) {
-    if (this.#pending.get(request.id) !== request) return;
-    this.#noteFillTimes(order.fills ?? []);
+    if (!this.#pending.has(request)) return;
+    this.#noteLastFills(order.fills ?? []);
     this.news.takeAnswer(order, request);
     this.#pending.remove(request);
   }
@@ -93,15 +102,21 @@ export class Blotter {
    * @param {number} now
    */
   takeFills({ type, fills, amended = [] }, now) {
-    this.#noteFillTimes(fills);
+    this.#noteLastFills(fills);
     if (type === 'change') {
-      this.#list(newestFirst(fills, this.fills, FILLS_MAX));
+      this.#list(newestFirst(fills, this.#streamed, FILLS_MAX));
       return;
     }
     // A snapshot lacks the busted fills, which the trader should still see on their date.
-    const ofToday = this.fills.filter(({ time }) => day(time) === day(now));
-    this.fills = newestFirst(fills, [], FILLS_MAX);
+    const ofToday = this.#streamed.filter(({ time }) => day(time) === day(now));
+    this.#streamed = newestFirst(fills, [], FILLS_MAX);
     this.#addBusted([...amended, ...ofToday]);
+  }
+
+  /** @param {Fill[]} fills oldest first */
+  takeFillsOfDate(fills) {
+    this.#ofDate = newestFirst(fills, [], FILLS_MAX);
+    this.#list(this.#streamed);
   }
 
   /**
@@ -110,7 +125,7 @@ export class Blotter {
    * @param {Missed} missed
    */
   catchUp({ orders, fills = [], busted = [], signedOutAt = 0 }) {
-    this.#noteFillTimes(fills);
+    this.#noteLastFills(fills);
     this.#addBusted(busted);
     for (const order of orders) this.#noteReplacement(order);
     const ended = latestEnds(orders.filter(({ orderId }) => !this.orders.has(orderId)));
@@ -126,7 +141,8 @@ export class Blotter {
       const isOld = !isOpen(order) && !isRecent(order) && bustedOf(order) === 0;
       // Signing out erases what was told. But the customer has seen the fills before that, and
       // those that an order had when it was entered or changed.
-      const isSeen = (this.#fillTimes.get(order.orderId) ?? 0) <= Math.max(order.time, signedOutAt);
+      const filledAt = this.#lastFills.get(order.orderId)?.time ?? 0;
+      const isSeen = filledAt <= Math.max(order.time, signedOutAt);
       if ((isOld || isSeen) && this.#hasUnknownPast(order)) this.news.assumeFillsTold(order);
       if (!isOld) this.#tell(order, true);
     }
@@ -172,23 +188,29 @@ export class Blotter {
   }
 
   /** @param {Fill[]} fills */
-  #noteFillTimes(fills) {
-    for (const { orderId, time } of fills) {
-      put(this.#fillTimes, orderId, Math.max(time, this.#fillTimes.get(orderId) ?? 0), IDS_MAX);
+  #noteLastFills(fills) {
+    for (const fill of fills) {
+      const known = this.#lastFills.get(fill.orderId);
+      put(this.#lastFills, fill.orderId, known && known.time > fill.time ? known : fill, IDS_MAX);
     }
   }
 
   /** @param {Fill[]} fills of which the busted ones take the place of their valid rows */
   #addBusted(fills) {
     const busted = new Map(fills.filter((fill) => fill.busted).map((fill) => [keyOf(fill), fill]));
-    this.#list([...this.fills.filter((fill) => !busted.has(keyOf(fill))), ...busted.values()]);
+    this.#list([...this.#streamed.filter((fill) => !busted.has(keyOf(fill))), ...busted.values()]);
   }
 
-  /** @param {Fill[]} fills */
-  #list(fills) {
-    this.fills = fills.sort((one, other) => other.time - one.time).slice(0, FILLS_MAX);
+  /** @param {Fill[]} streamed */
+  #list(streamed) {
+    this.#streamed = newest(streamed);
+    const keys = new Set(this.#streamed.map(keyOf));
+    this.fills = newest([...this.#streamed, ...this.#ofDate.filter((it) => !keys.has(keyOf(it)))]);
   }
 }
+
+/** @param {Fill[]} fills */
+const newest = (fills) => fills.toSorted((one, other) => other.time - one.time).slice(0, FILLS_MAX);
 
 /** @param {Fill} fill both sides of a trade have its `executionId` */
 const keyOf = ({ executionId, side }) => `${executionId} ${side}`;

@@ -11,7 +11,7 @@ import { Stream } from './stream.js';
 /** @import { Model } from './model.js' */
 
 /** Request timeout; longer than the server's own timeout for an order. */
-const REQUEST_TIMEOUT_MS = 10_000;
+export const REQUEST_TIMEOUT_MS = 10_000;
 
 /** A request got no usable answer, so the server may have carried it out. */
 export class NoResponse extends Error {
@@ -115,11 +115,6 @@ export class Exchange {
    */
   cancel(orderId) {
     return this.call('DELETE', `/v1/order/${encodeURIComponent(orderId)}`);
-  }
-
-  /** @returns {Promise<{ open: string[] }>} the orders that stay open */
-  cancelAll() {
-    return this.call('DELETE', '/v1/orders');
   }
 
   /**

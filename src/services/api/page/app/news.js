@@ -16,15 +16,21 @@ import { bustedOf, describe, endOf, endingOf, isOpen, openOf } from './order.js'
  */
 /**
  * `told` is the order's last state that the customer has seen. `isChanged` marks the replacement
- * that a change has made.
+ * that a change has made, and `askedPrice` is the limit that a price band has moved. `presentOf`
+ * adds whether no list has the order, and whether it has only one fill.
  *
- * @typedef {Order & { told?: State, isCorrected?: boolean, isChanged?: boolean }} OrderNotice
+ * @typedef {Order & {
+ *   told?: State, isCorrected?: boolean, isChanged?: boolean, askedPrice?: string,
+ *   isUnlisted?: boolean, hasOneFill?: boolean,
+ * }} OrderNotice
  */
 /**
  * The end of a request that has no order to tell of it. With `whileOpen` it is true only as long as
- * one of those orders is open.
+ * one of those orders is open, and with `countsOpen` it says how many are.
  *
- * @typedef {{ symbol: string, time: number, text: string, whileOpen?: string[] }} Outcome
+ * @typedef {{
+ *   symbol: string, time: number, text: string, whileOpen?: string[], countsOpen?: boolean,
+ * }} Outcome
  */
 /** @typedef {OrderNotice | Entitlement | Outcome} Notice */
 
@@ -93,6 +99,7 @@ export class News {
     const before = known ?? this.#inherited(replaces, state);
     put(this.#states, orderId, textOf(state), STATES_MAX);
 
+    const askedPrice = request ? movedLimit(request, order) : this.#unread(orderId)?.askedPrice;
     const unread = this.#unread(orderId) ?? this.#unshown(replaces);
     // The customer may have been told that this order was not entered.
     const isLate = this.lasting.delete(order.clientOrderId ?? '');
@@ -106,9 +113,11 @@ export class News {
       told: unread ? unread.told : before,
       isCorrected: unread?.isCorrected || hasOtherPrice(state, before),
       isChanged: unread?.isChanged || (isNew && Boolean(replaces)),
+      askedPrice,
     };
     const isUnmatched = isAwaited && order.cancelReason === UNMATCHED && state.executed === 0;
-    const isUnexpected = isAmended(notice) || isEndedByExchange(order) || isUnmatched;
+    const isMoved = isOpen(order) && askedPrice !== undefined;
+    const isUnexpected = isAmended(notice) || isEndedByExchange(order) || isUnmatched || isMoved;
     const isTriggered = state.triggered && !notice.told?.triggered;
     const isProgress = isOpen(order) ? isNew || isTriggered : isAwaited;
     if (!(isUnexpected || isProgress || hasNewFill(notice))) return;
@@ -137,12 +146,9 @@ export class News {
     this.lasting.delete(id);
   }
 
-  /** @param {Map<string, Order>} open the open orders */
-  dropObsolete(open) {
-    for (const [id, notice] of this.lasting) {
-      if (!('whileOpen' in notice) || !notice.whileOpen) continue;
-      if (!notice.whileOpen.some((orderId) => open.has(orderId))) this.lasting.delete(id);
-    }
+  /** The lasting outcomes with their ids. No order could tell of them again after a reload. */
+  outcomes() {
+    return [...this.lasting].filter(([, it]) => 'text' in it).map(([id, it]) => ({ id, ...it }));
   }
 
   /** The states that the customer has been told, as a text for `restore`. */
@@ -238,6 +244,22 @@ export const hasNewFill = (item) => tradedOf(stateOf(item)) > tradedOf(item.told
 /** @param {OrderNotice} item */
 const isAmended = (item) => Boolean(item.isCorrected) || bustedOf(item) > (item.told?.busted ?? 0);
 
+/** @param {OrderNotice} item */
+export const tellsOfTrades = (item) => hasNewFill(item) || isAmended(item);
+
+/** @type {(one: Order, other: Order) => boolean} */
+export const isEarlier = (one, other) => precedes(stateOf(one), stateOf(other));
+
+/**
+ * The limit of a request if its order has another one. Of the page's orders, only a price band
+ * reprices any.
+ *
+ * @param {PendingRequest} request
+ * @param {Order} order
+ */
+const movedLimit = ({ price }, order) =>
+  price && order.price && Number(price) !== Number(order.price) ? price : undefined;
+
 /**
  * Whether the exchange has ended an order that was meant to wait.
  *
@@ -267,9 +289,13 @@ function urgencyOf(item) {
 
 /** @param {Notice} item */
 export function noticeOf(item) {
-  if ('text' in item) return item.text;
+  if ('text' in item)
+    return item.text + (item.countsOpen ? ` Still open: ${whole(item.whileOpen?.length)}.` : '');
   if ('kind' in item) return entitlementOf(item);
-  return hasNewFill(item) || isAmended(item) ? totalOf(item) : progressOf(item);
+  const text = tellsOfTrades(item) ? totalOf(item) : progressOf(item);
+  if (!item.askedPrice || !isOpen(item)) return text;
+  const move = `from ${exact(item.askedPrice)} to ${exact(item.price)}`;
+  return `${text} The price band has moved your limit ${move}.`;
 }
 
 /** @param {OrderNotice} item with no fill to tell */
@@ -278,9 +304,10 @@ function progressOf(item) {
   const hasTraded = tradedOf(stateOf(item)) > 0;
   if (isOpen(item)) {
     const accepted = triggered ? 'Triggered' : 'Accepted';
-    const open = hasTraded
-      ? ` Open: ${whole(openOf(item))}. Filled: ${exact(executedQuantity)}.`
-      : '';
+    const open =
+      hasTraded && !item.isUnlisted
+        ? ` Open: ${whole(openOf(item))}. Filled: ${exact(executedQuantity)}.`
+        : '';
     return `${describe(item)}. ${item.isChanged ? 'Changed' : accepted}.${open}`;
   }
   // The limit played no part in the end of a stop order that was still waiting.
@@ -296,19 +323,26 @@ function progressOf(item) {
 function totalOf(item) {
   const { quantity, executedQuantity, averagePrice, price } = item;
   const part = executedQuantity === quantity ? '' : ` of ${exact(quantity)}`;
-  const mean = Number(averagePrice) === Number(price) ? '' : ' on average';
+  const mean = item.hasOneFill || Number(averagePrice) === Number(price) ? '' : ' on average';
   const shares = `${exact(executedQuantity)}${part} at ${average(averagePrice)}${mean}`;
   const busted = `Busted by the exchange: ${exact(item.bustedQuantity)}, not reopened.`;
-  const rest = `The rest is ${isOpen(item) ? 'open' : endOf(item).toLowerCase()}.`;
   const sentences = [
     (item.isChanged || bustedOf(item) > 0) && `${describe(item)}.`,
     item.isChanged && 'Changed.',
     bustedOf(item) > 0 && busted,
     item.isCorrected && 'The exchange has corrected a price.',
     `${actionOf(item)} ${Number(executedQuantity) > 0 ? shares : 'nothing'}.`,
-    item.status !== 'FILLED' && rest,
+    restOf(item),
   ];
   return sentences.filter(Boolean).join(' ');
+}
+
+/** @param {OrderNotice} item */
+function restOf(item) {
+  if (item.status === 'FILLED') return '';
+  if (item.status === 'REPLACED') return 'The order was changed afterwards.';
+  if (isOpen(item)) return item.isUnlisted ? '' : 'The rest is open.';
+  return `The rest is ${endOf(item).toLowerCase()}.`;
 }
 
 /** @param {Order} order */

@@ -1,24 +1,28 @@
-// The orders, changes and cancels whose outcome is not known yet. Orders and changes are stored, so
-// that the page still finds their outcome after a reload.
+// The orders, changes and cancels whose outcome is not known yet. They are stored, so that the page
+// goes on with them after a reload and a new sign-in.
 
-import { store, stored } from './storage.js';
+import { store, storedList } from './storage.js';
 
 /**
  * @typedef {object} PendingRequest
  * @property {string} id the `clientOrderId` of an order or a change
- * @property {'order' | 'change' | 'cancel' | 'cancelAll'} kind
+ * @property {'order' | 'change' | 'cancel'} kind
  * @property {number} account
- * @property {string} symbol empty for a cancel of all orders
- * @property {import('../messages').Side} [side] of a new order
+ * @property {string} symbol empty for a cancel of several orders
+ * @property {import('../messages').Side} [side] of an order or a change
+ * @property {string} [price] the limit that it asks for
+ * @property {number} [shares] that it adds to the account's open orders
  * @property {string[]} orderIds the open orders that it acts on
  * @property {string} text the order in words
  * @property {string} [terms] equal for two requests that ask for the same
  * @property {number} time the exchange's time shortly before it was sent
  * @property {number} sentAt by this device's clock
  * @property {boolean} isInDoubt whether its answer is lost
+ * @property {boolean} [isSlow] whether its answer takes long enough to be remarked on
  */
 
 const STORAGE_KEY = 'pending';
+const SLOW_MS = 1_000;
 
 export class Pending {
   /** @type {Map<string, PendingRequest>} */
@@ -38,7 +42,7 @@ export class Pending {
   restore() {
     this.#isStored = true;
     for (const request of read()) this.#requests.set(request.id, { ...request, isInDoubt: true });
-    return [...this.#requests.values()];
+    return this.all();
   }
 
   /** @param {string} id */
@@ -46,9 +50,13 @@ export class Pending {
     return this.#requests.get(id);
   }
 
-  /** @param {number | undefined} account */
-  of(account) {
-    return [...this.#requests.values()].filter((request) => request.account === account);
+  /** @param {PendingRequest} request */
+  has(request) {
+    return this.#requests.get(request.id) === request;
+  }
+
+  all() {
+    return [...this.#requests.values()];
   }
 
   /**
@@ -58,7 +66,11 @@ export class Pending {
   add(request) {
     this.#requests.set(request.id, request);
     // Other tabs store their requests under the same key.
-    if (request.terms) this.#write([...read(), request]);
+    this.#write([...othersThan(request), request]);
+    setTimeout(() => {
+      request.isSlow = true;
+      if (this.has(request)) this.#onChange();
+    }, SLOW_MS);
     this.#onChange();
     return new Promise((resolve) => {
       this.#waiters.set(request.id, resolve);
@@ -67,6 +79,7 @@ export class Pending {
 
   /** @param {PendingRequest} request */
   doubt(request) {
+    if (request.isInDoubt) return;
     request.isInDoubt = true;
     this.#release(request);
   }
@@ -74,7 +87,7 @@ export class Pending {
   /** @param {PendingRequest} request */
   remove(request) {
     this.#requests.delete(request.id);
-    if (request.terms) this.#write(read().filter(({ id }) => id !== request.id));
+    this.#write(othersThan(request));
     this.#release(request);
   }
 
@@ -92,10 +105,7 @@ export class Pending {
 }
 
 /** @returns {PendingRequest[]} */
-function read() {
-  try {
-    return [...JSON.parse(stored(STORAGE_KEY) ?? '[]')].filter((request) => request?.id);
-  } catch {
-    return [];
-  }
-}
+const read = () => storedList(STORAGE_KEY).filter((request) => request?.id);
+
+/** @param {PendingRequest} request */
+const othersThan = (request) => read().filter(({ id }) => id !== request.id);

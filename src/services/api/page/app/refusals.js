@@ -3,11 +3,13 @@
 
 import { messageOf } from './dom.js';
 import { Refusal } from './exchange.js';
+import { whole } from './format.js';
 
 /** @import { Terms } from '../messages' */
 /** @import { ValidationError } from './order.js' */
 
 const TOO_FAST = 'You sent orders faster than the exchange allows. Wait a moment.';
+const NO_CASH = "You had too little free cash, or reached your account's limit.";
 const NOT_OPEN = 'The order had been filled, changed or canceled just before.';
 
 /** By the error's code. @type {Record<string, string>} */
@@ -21,7 +23,6 @@ const REASONS = {
   DUPLICATE_ORDER: 'You sent the same order a moment ago.',
   EXCHANGE_DISK_FULL: 'The exchange has a technical fault, and takes only cancels.',
   HALTED: 'Trading was halted, or an auction did not take this type of order.',
-  INSUFFICIENT_FUNDS: "You had too little free cash or shares, or reached your account's limit.",
   INVALID_EXPIRY: 'The order cannot stay valid for that long.',
   INVALID_PRICE: 'The exchange does not allow this price. It is too high, or between two ticks.',
   INVALID_QUANTITY: 'The quantity must be in whole lots, and more than what is filled.',
@@ -62,14 +63,28 @@ const FIELDS = {
 
 /**
  * @param {unknown} error of a request that had no effect
+ * @param {string} [shortage] what to say if the account has lacked the means
  * @returns {ValidationError}
  */
-export function reasonOf(error) {
+export function reasonOf(error, shortage = NO_CASH) {
   if (!(error instanceof Refusal)) return { text: messageOf(error) };
   const { code, status } = error;
+  if (code === 'INSUFFICIENT_FUNDS') return { code, text: shortage };
   const other =
     status === 503
       ? 'The exchange was not available. Try again in a moment.'
       : `The exchange refused it. If you ask why, quote the code ${code}.`;
   return { code, field: FIELDS[code], text: REASONS[code] ?? other };
+}
+
+/**
+ * What a refused order has lacked. The exchange has one code for cash, shares and limits.
+ *
+ * @param {import('./pending.js').PendingRequest} request
+ * @param {import('./model.js').Model} model
+ */
+export function shortageOf({ side, symbol, shares = 0 }, model) {
+  const free = Math.max(Number(model.position(symbol)?.free ?? 0), 0);
+  if (side !== 'SELL' || shares <= free) return NO_CASH;
+  return `You had too few free shares: ${whole(free)}.`;
 }

@@ -2,17 +2,24 @@
 // stream or a query shows what happened. The order's own notice tells of a success, and this module
 // tells of every other outcome.
 
+import { Cancellation, cancelIdOf } from './cancellation.js';
 import { NoResponse, codeOf, pause, statusOf } from './exchange.js';
-import { describe, endingOf, isOpen } from './order.js';
-import { reasonOf } from './refusals.js';
+import { whole } from './format.js';
+import { describe, openOf } from './order.js';
+import { reasonOf, shortageOf } from './refusals.js';
 
 /** @import { NewOrder, Order, OrderResponse, Terms } from '../messages' */
 /** @import { Exchange } from './exchange.js' */
 /** @import { Model } from './model.js' */
 /** @import { ValidationError } from './order.js' */
 /** @import { PendingRequest } from './pending.js' */
-/** @typedef {Pick<Exchange, 'enter' | 'replace' | 'cancel' | 'cancelAll' | 'call'>} Client */
-/** @typedef {{ text: string, isExpected?: boolean, whileOpen?: string[] }} Ending */
+/** @typedef {Pick<Exchange, 'enter' | 'replace' | 'cancel' | 'call'>} Client */
+/**
+ * `id` and `subject` are given if the request has ended with another order than it began with.
+ *
+ * @typedef {{ id?: string, subject?: string, isExpected?: boolean }
+ *   & Pick<import('./news.js').Outcome, 'text' | 'whileOpen' | 'countsOpen'>} Ending
+ */
 /**
  * Shows a refusal in the form that sent the request. If that form is out of sight, or shows
  * something else by now, it calls `notify`, which makes the refusal a notice.
@@ -22,8 +29,6 @@ import { reasonOf } from './refusals.js';
 
 /** Attempts for an order that gets no response. Its `clientOrderId` makes retries idempotent. */
 const ORDER_ATTEMPTS = 3;
-/** Attempts for a cancel while order entry does not answer: in a failover, or as a day begins. */
-const CANCEL_ATTEMPTS = 8;
 const ATTEMPT_PAUSE_MS = 700;
 /** No attempt begins later than this after the first, because the order's price gets old. */
 const RETRY_MAX_MS = 8_000;
@@ -33,12 +38,7 @@ const POLL_MS = 1_000;
 /** The span of entry times in which an order of an earlier trading day is looked for. */
 const SEARCH_MS = 600_000;
 
-const FAILED = {
-  order: 'Not entered.',
-  change: 'Not changed.',
-  cancel: 'Not canceled.',
-  cancelAll: 'Not canceled.',
-};
+const FAILED = { order: 'Not entered.', change: 'Not changed.', cancel: 'Not canceled.' };
 const DAY_CHANGED =
   'Its outcome is not known, because its trading day is over. Check your cash and holdings.';
 
@@ -56,7 +56,10 @@ export class Requests {
     this.#client = client;
     this.#model = model;
     if (model.isDemo) return;
-    for (const request of model.pending.restore()) this.#lookUp(request);
+    for (const request of model.pending.restore()) {
+      if (request.kind === 'cancel') this.#cancel(request);
+      else this.#lookUp(request);
+    }
   }
 
   /**
@@ -66,9 +69,11 @@ export class Requests {
    * @param {ShowRefusal} show
    */
   enter(order, show) {
-    const { symbol, side } = order;
+    const { symbol, side, price } = order;
     const terms = JSON.stringify(order);
-    const request = this.#request({ kind: 'order', symbol, side, terms, text: describe(order) });
+    const shares = Number(order.quantity);
+    const about = { symbol, side, price, shares, terms, text: describe(order) };
+    const request = this.#request({ kind: 'order', ...about });
     const send = () => this.#client.enter({ ...order, clientOrderId: request.id });
     return this.#start(request, () => this.#submit(request, send, show));
   }
@@ -80,24 +85,24 @@ export class Requests {
    */
   replace(order, changes, show) {
     const terms = JSON.stringify([order.orderId, changes]);
-    const request = this.#request({ kind: 'change', terms, ...subjectOf(order) });
+    const total = Number(order.executedQuantity) + openOf(order);
+    const shares = Number(changes.quantity ?? total) - total;
+    const about = { side: order.side, price: changes.price, shares, terms, ...subjectOf(order) };
+    const request = this.#request({ kind: 'change', ...about });
     const send = () =>
       this.#client.replace(order.orderId, { ...changes, clientOrderId: request.id });
     return this.#start(request, () => this.#submit(request, send, show));
   }
 
-  /** @param {Order} order */
-  cancel(order) {
-    const id = `cancel ${order.orderId}`;
-    const request = this.#request({ kind: 'cancel', id, ...subjectOf(order) });
-    return this.#start(request, () => this.#cancel(request, order.orderId));
-  }
-
-  cancelAll() {
-    const orderIds = [...this.#model.orders.keys()];
-    const about = { id: 'cancel all', symbol: '', orderIds, text: 'All orders' };
-    const request = this.#request({ kind: 'cancelAll', ...about });
-    return this.#start(request, () => this.#cancelAll(request));
+  /** @param {Order[]} orders at least one */
+  cancel(orders) {
+    const about =
+      orders.length === 1
+        ? { id: cancelIdOf(orders[0]), ...subjectOf(orders[0]) }
+        : { symbol: '', text: `${whole(orders.length)} orders` };
+    const orderIds = orders.map(({ orderId }) => orderId);
+    const request = this.#request({ kind: 'cancel', ...about, orderIds });
+    return this.#start(request, () => this.#cancel(request));
   }
 
   /**
@@ -143,11 +148,6 @@ export class Requests {
     return settled;
   }
 
-  /** @param {PendingRequest} request */
-  #isPending(request) {
-    return this.#model.pending.get(request.id) === request;
-  }
-
   /**
    * @param {PendingRequest} request
    * @param {() => Promise<OrderResponse>} send
@@ -166,10 +166,10 @@ export class Requests {
           return;
         }
         // That a later attempt was refused says nothing about the first.
-        if (isRefused) reason = reasonOf(error).text;
+        if (isRefused) reason = reasonOf(error, shortageOf(request, this.#model)).text;
       }
       await pause(ATTEMPT_PAUSE_MS);
-      if (!this.#isPending(request)) return;
+      if (!this.#model.pending.has(request)) return;
       if (Date.now() > request.sentAt + RETRY_MAX_MS) break;
     }
     this.#model.pending.doubt(request);
@@ -183,9 +183,9 @@ export class Requests {
    */
   #refuse(request, error, show) {
     // A browser resends a request by itself if the connection breaks, so there may have been two.
-    if (!this.#isPending(request)) return;
+    if (!this.#model.pending.has(request)) return;
     if (statusOf(error) === 503) this.#abandoned = request;
-    const reason = reasonOf(error);
+    const reason = reasonOf(error, shortageOf(request, this.#model));
     const text = `${FAILED[request.kind]} ${reason.text}`;
     this.#model.pending.remove(request);
     show({ ...reason, text }, () => this.#notify(request, { text }));
@@ -198,7 +198,7 @@ export class Requests {
    * @param {string} [reason] why the exchange has refused a repetition of it
    */
   async #lookUp(request, reason) {
-    while (this.#isPending(request)) {
+    while (this.#model.pending.has(request)) {
       const hasArrived = Math.abs(Date.now() - request.sentAt) > IN_TRANSIT_MS;
       try {
         if (this.#model.account?.number === request.account) {
@@ -244,104 +244,16 @@ export class Requests {
    * @param {string} [reason]
    */
   #abandon(request, reason) {
-    if (!this.#isPending(request)) return;
+    if (!this.#model.pending.has(request)) return;
     this.#abandoned = request;
     const text = `${FAILED[request.kind]} ${reason || 'You can send it again.'}`;
     this.#end(request, { text });
   }
 
-  /**
-   * A cancel is idempotent, so one whose answer is lost is repeated until it gets one.
-   *
-   * @param {PendingRequest} request
-   * @param {string} orderId
-   */
-  async #cancel(request, orderId) {
-    let isLost = false;
-    for (let attempt = 1; this.#model.account; attempt += 1) {
-      try {
-        return this.#endCancel(request, await this.#client.cancel(orderId));
-      } catch (error) {
-        isLost ||= error instanceof NoResponse;
-        const status = statusOf(error);
-        const isAboutOrder = status === 404 || status === 409;
-        const mayPass = status === 503 && attempt < CANCEL_ATTEMPTS;
-        if (isAboutOrder || !(isLost || mayPass)) return this.#failCancel(request, error);
-      }
-      await pause(ATTEMPT_PAUSE_MS);
-      const order = this.#model.blotter.order(orderId);
-      if (order && !isOpen(order)) return this.#endCancel(request, order);
-      if (isLost) this.#model.pending.doubt(request);
-    }
-    return this.#model.pending.remove(request);
-  }
-
-  /**
-   * @param {PendingRequest} request
-   * @param {Order} order which has ended
-   */
-  #endCancel(request, order) {
-    if (order.status === 'FILLED') {
-      this.#end(request, { text: `${FAILED.cancel} The order had been filled just before.` });
-      return;
-    }
-    this.#end(request, { text: endingOf(order), isExpected: true });
-  }
-
-  /**
-   * @param {PendingRequest} request
-   * @param {unknown} error
-   */
-  #failCancel(request, error) {
-    const { code, text } = reasonOf(error);
-    const hasEnded = code === 'ORDER_NOT_OPEN' || code === 'ORDER_NOT_FOUND';
-    const whileOpen = hasEnded ? undefined : request.orderIds;
-    this.#end(request, { text: `${FAILED.cancel} ${text}`, whileOpen });
-  }
-
-  /**
-   * It is not repeated for long, because it would also cancel orders that are entered meanwhile.
-   *
-   * @param {PendingRequest} request
-   */
-  async #cancelAll(request) {
-    let isLost = false;
-    for (let attempt = 1; attempt <= CANCEL_ATTEMPTS; attempt += 1) {
-      try {
-        const { open } = await this.#client.cancelAll();
-        const why = 'They are locked in an auction, or were entered over another connection.';
-        return this.#endCancelAll(request, open, why);
-      } catch (error) {
-        isLost ||= error instanceof NoResponse;
-        const mayPass = statusOf(error) === 503 && attempt < CANCEL_ATTEMPTS;
-        if (!isLost && !mayPass) return this.#failCancel(request, error);
-      }
-      await pause(ATTEMPT_PAUSE_MS);
-      if (this.#model.account && this.#model.orders.size === 0) {
-        return this.#endCancelAll(request, []);
-      }
-      if (isLost) this.#model.pending.doubt(request);
-    }
-    while (this.#model.account) {
-      /** @type {{ orders: Order[] } | null} */
-      const answer = await this.#client
-        .call('GET', '/v1/orders?open=true&limit=1000')
-        .catch(() => null);
-      const open = answer?.orders.map(({ orderId }) => orderId);
-      if (open) return this.#endCancelAll(request, open, 'Cancel them again.');
-      await pause(POLL_MS);
-    }
-    return this.#model.pending.remove(request);
-  }
-
-  /**
-   * @param {PendingRequest} request
-   * @param {string[]} open the orders that are left
-   * @param {string} [hint] what to know about those
-   */
-  #endCancelAll(request, open, hint) {
-    if (open.length === 0) this.#end(request, { text: 'None is open any more.', isExpected: true });
-    else this.#end(request, { text: `Still open: ${open.length}. ${hint}`, whileOpen: open });
+  /** @param {PendingRequest} request */
+  async #cancel(request) {
+    const ending = await new Cancellation(this.#client, this.#model, request).run();
+    if (ending) this.#end(request, ending);
   }
 
   /**
@@ -349,7 +261,7 @@ export class Requests {
    * @param {Ending} ending
    */
   #end(request, ending) {
-    if (!this.#isPending(request)) return;
+    if (!this.#model.pending.has(request)) return;
     this.#model.pending.remove(request);
     this.#notify(request, ending);
   }
@@ -360,8 +272,9 @@ export class Requests {
    * @param {PendingRequest} request
    * @param {Ending} ending
    */
-  #notify({ id, symbol, time, text: subject, isInDoubt }, { text, isExpected, whileOpen }) {
-    const outcome = { symbol, time, text: `${subject}. ${text}`, whileOpen };
+  #notify(request, { id = request.id, subject = request.text, text, isExpected, ...truth }) {
+    const { symbol, time, isInDoubt } = request;
+    const outcome = { symbol, time, text: `${subject}. ${text}`, ...truth };
     this.#model.takeOutcome(id, outcome, isInDoubt || !isExpected);
   }
 }

@@ -1,6 +1,31 @@
 // What outlives the page. `localStorage` throws if the browser blocks it.
 
+const OWNER = 'owner';
+
 let isForgotten = false;
+/** The account whose data this page has read from the storage; null if nobody's. */
+let owner = stored(OWNER);
+
+/** A tab that still shows the previous account must not write into the storage of the next. */
+const mayStore = () => !isForgotten && (owner === null || owner === stored(OWNER));
+
+/**
+ * Gives the storage to an account, and removes what another one has left.
+ *
+ * @param {number} account
+ * @returns {boolean} whether this page has read the data of another account
+ */
+export function claim(account) {
+  const next = String(account);
+  if (owner === next) return false;
+  const hasOthers = owner !== null;
+  if (hasOthers) clear(() => sessionStorage);
+  if ((stored(OWNER) ?? next) !== next) clear(() => localStorage);
+  owner = null;
+  store(OWNER, next);
+  owner = next;
+  return hasOthers;
+}
 
 /** @param {string} name */
 export function stored(name) {
@@ -12,12 +37,24 @@ export function stored(name) {
 }
 
 /**
+ * @param {string} name of a list that was stored as JSON
+ * @returns {any[]}
+ */
+export function storedList(name) {
+  try {
+    return [...JSON.parse(stored(name) ?? '[]')];
+  } catch {
+    return [];
+  }
+}
+
+/**
  * @param {string} name
  * @param {string} value
  */
 export function store(name, value) {
   try {
-    if (!isForgotten) localStorage.setItem(name, value);
+    if (mayStore()) localStorage.setItem(name, value);
   } catch {
     // The setting then lasts only until the page is closed.
   }
@@ -56,9 +93,14 @@ export function unstore(name) {
 /** Removes everything, and stores nothing more until the page is loaded again. */
 export function forget() {
   isForgotten = true;
+  clear(() => localStorage);
+  clear(() => sessionStorage);
+}
+
+/** @param {() => Storage} storage */
+function clear(storage) {
   try {
-    localStorage.clear();
-    sessionStorage.clear();
+    storage().clear();
   } catch {
     // Then nothing was stored either.
   }

@@ -55,6 +55,9 @@ function link(target, text) {
 const words = (text) =>
   text.split('`').map((part, place) => (place % 2 === 0 ? part : element('code', part)));
 
+/** @param {unknown} example */
+const textOf = (example) => (typeof example === 'string' ? example : JSON.stringify(example));
+
 /** @param {string} reference to an object */
 const nameOf = (reference) => reference.split('/').pop() ?? '';
 
@@ -104,7 +107,7 @@ function about(schema, isRequired, description = schema.description, example = u
     ...words(description ?? ''),
     ...(sample === undefined
       ? []
-      : [element('small', 'Example: ', element('code', String(sample)))]),
+      : [element('small', 'Example: ', element('code', textOf(sample)))]),
   ];
 }
 

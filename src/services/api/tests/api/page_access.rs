@@ -9,13 +9,19 @@ use rialto_site::{Backend, Venue, VenuePlan, eventually, installed, prints, wait
 
 use crate::venue::{at, await_trading};
 
-const TESTS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../../tests");
+pub(crate) const TESTS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../../tests");
 
-/// Runs a scenario against the server of a host. `act` answers each of its lines.
-fn play(scenario: &str, venue: &mut Venue, host: u32, act: impl Fn(&mut Venue, &str) -> String) {
+/// Runs a scenario of `access.js` against the server of a host.
+fn access(scenario: &str, venue: &mut Venue, host: u32, act: impl Fn(&mut Venue, &str) -> String) {
+    let address = venue.address(host, Endpoint::Api).to_string();
+    play(&["live/access.js", scenario, &address], venue, act);
+}
+
+/// Runs a script with its arguments. `act` answers each of its lines.
+pub(crate) fn play(script: &[&str], venue: &mut Venue, act: impl Fn(&mut Venue, &str) -> String) {
     let mut node = installed("node", "nodejs");
     node.current_dir(format!("{TESTS}/page"));
-    node.args(["live/access.js", scenario, &venue.address(host, Endpoint::Api).to_string()]);
+    node.args(script);
     let mut browser = node.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().unwrap();
     for line in BufReader::new(browser.stdout.take().unwrap()).lines().map(Result::unwrap) {
         writeln!(browser.stdin.as_mut().unwrap(), "{}", act(venue, &line)).unwrap();
@@ -24,7 +30,7 @@ fn play(scenario: &str, venue: &mut Venue, host: u32, act: impl Fn(&mut Venue, &
 }
 
 /// A new key of account 1001, as its id and its secret.
-fn key(venue: &Venue) -> String {
+pub(crate) fn key(venue: &Venue) -> String {
     let (id, secret) = venue.caller(&["--account=1001", "--scope=trade"]).unwrap().key.unwrap();
     format!("{id} {secret}")
 }
@@ -52,7 +58,7 @@ fn over_https_a_customer_applies_reads_history_on_postgresql_and_is_suspended() 
         .settings(&format!("api = {{ tls_certificate = '{certificate}', tls_key = '{private}' }}"))
         .settings(&format!("reporter.database = '{reports}'"))
         .init_arguments(&["--applications", &people]);
-    play("https", &mut Venue::start(&plan), 1, |venue, act| match act {
+    access("https", &mut Venue::start(&plan), 1, |venue, act| match act {
         "key" => key(venue),
         "next day" => {
             venue.next_day();
@@ -67,7 +73,7 @@ fn a_customer_signs_in_through_a_proxy_and_sees_a_dpdk_port() {
     let plan = VenuePlan::new(1).only(&[Program::Api]).backend(Backend::Dpdk);
     let mut venue = Venue::start(&plan.settings("api.trusted_proxies = ['127.0.0.0/8']"));
     await_trading(&venue, 1);
-    play("proxy", &mut venue, 1, |venue, _| key(venue));
+    access("proxy", &mut venue, 1, |venue, _| key(venue));
 }
 
 #[test]
@@ -89,6 +95,19 @@ fn a_lone_node_counts_its_committed_frames_over_a_restart_and_no_login_as_an_ord
     assert!(committed(&venue) > before);
 }
 
+#[test]
+fn a_sign_out_beside_a_stopped_node_ends_the_session_once_the_node_goes_on() {
+    rialto_site::keep_users_deadlines();
+    access("stopped", &mut crate::venue::start(1, ""), 1, |venue, act| {
+        match act {
+            "key" => return key(venue),
+            "stop" => venue.node(1).suspend(),
+            _ => venue.signal(1, "CONT"),
+        }
+        String::new()
+    });
+}
+
 mod long {
     use super::*;
 
@@ -97,7 +116,7 @@ mod long {
         rialto_site::keep_users_deadlines();
         let mut venue = crate::venue::start(3, "cluster.election_ms = 3000");
         let last = venue.followers()[0];
-        play("quorum", &mut venue, last, |venue, act| {
+        access("quorum", &mut venue, last, |venue, act| {
             if act == "key" {
                 return key(venue);
             }

@@ -132,11 +132,6 @@ export class DemoExchange {
     throw new Error('This needs a real exchange.');
   }
 
-  async cancelAll() {
-    await Promise.all([...this.#orders.keys()].map((id) => this.cancel(id)));
-    return { open: [] };
-  }
-
   replace() {
     return this.call();
   }

@@ -5,21 +5,15 @@ import { FILLS_MAX } from '../blotter.js';
 import { messageOf } from '../dom.js';
 import { isRemoved, statusOf } from '../exchange.js';
 import { bustedOf } from '../order.js';
+import { FILLS, HISTORY_LAG_MS, ORDERS, readPages } from '../pages.js';
 
 /** @import { Entitlement, Fill, Order } from '../../messages' */
 /** @typedef {Required<import('../blotter.js').Missed>} Missed */
 
 /** How far back the entry of an order may be that ended before this trading day. */
 const PAST_MS = 90 * 86_400_000;
-/** Of 1,000 rows each. An account that a program trades for can have millions. */
-const PAGES_MAX = 5;
 /** The first and the longest pause after a failure. */
 const [RETRY_MS, RETRY_MAX_MS] = [2_000, 60_000];
-/** The time that the server's history gets to store an event. */
-const HISTORY_LAG_MS = 5_000;
-/** The names of a list's parameter and keys. */
-const ORDERS = { path: '/v1/orders', cursor: 'after', rows: 'orders', next: 'next' };
-const FILLS = { path: '/v1/execution', cursor: 'cursor', rows: 'executions', next: 'nextCursor' };
 
 /** @type {import('./panel').Mount} */
 export function mountAbsence(model, actions) {
@@ -120,7 +114,7 @@ export function mountAbsence(model, actions) {
    */
   async function read(query, found) {
     /** @type {{ rows: Order[], isAll: boolean }} */
-    const { rows: orders, isAll } = await readPages(ORDERS, query);
+    const { rows: orders, isAll } = await readPages(actions, ORDERS, query);
     const needsFills = (/** @type {Order} */ order) =>
       order.status !== 'REPLACED' && model.news.hasUnknownFills(order);
     const hasBust = !query && orders.some((order) => bustedOf(order) > 0);
@@ -128,7 +122,11 @@ export function mountAbsence(model, actions) {
       // The list has no room for older fills.
       const oldest = model.fills[FILLS_MAX - 1];
       /** @type {{ rows: Fill[] }} */
-      const { rows } = await readPages(FILLS, query || (oldest ? `&startTime=${oldest.time}` : ''));
+      const { rows } = await readPages(
+        actions,
+        FILLS,
+        query || (oldest ? `&startTime=${oldest.time}` : ''),
+      );
       found.signedOutAt = (await actions.call('GET', '/v1/account')).lastSignOut ?? 0;
       found.fills.push(...rows);
       if (!query) found.busted = rows.filter(({ busted }) => busted);
@@ -136,21 +134,5 @@ export function mountAbsence(model, actions) {
     const byId = new Map([...found.orders, ...orders].map((order) => [order.orderId, order]));
     found.orders = [...byId.values()];
     return isAll;
-  }
-
-  /**
-   * @param {typeof ORDERS} list
-   * @param {string} query
-   */
-  async function readPages(list, query) {
-    const rows = [];
-    for (let page = 0, cursor = '0'; page < PAGES_MAX; page += 1) {
-      const path = `${list.path}?limit=1000&${list.cursor}=${cursor}${query}`;
-      const answer = await actions.call('GET', path);
-      rows.push(...answer[list.rows]);
-      cursor = answer[list.next];
-      if (!cursor) return { rows, isAll: true };
-    }
-    return { rows, isAll: false };
   }
 }

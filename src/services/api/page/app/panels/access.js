@@ -1,10 +1,12 @@
 // Signing in with an API key, and out. The secret signs one request, and is neither sent nor kept.
 
 import { byId, onSubmit, write } from '../dom.js';
-import { codeOf, statusOf } from '../exchange.js';
+import { codeOf } from '../exchange.js';
 import { hex } from '../format.js';
 import { FieldError, onValidSubmit } from '../forms.js';
 import { poll } from '../poll.js';
+import { confirmed } from '../presses.js';
+import { beginSignOut, isSigningOut, pursueSignOut } from '../sign-out.js';
 import { NEEDS_TLS, SUSPENDED } from '../standing.js';
 import { forget, stored } from '../storage.js';
 
@@ -12,25 +14,25 @@ import { forget, stored } from '../storage.js';
 /** @import { Actions } from './panel' */
 
 const POLL_MS = 5_000;
-/**
- * A script cannot remove the session's cookie. While this one is set, the server ignores that one,
- * so a sign-out holds also if no server has heard of it.
- */
-const SIGNED_OUT = 'rialto-signed-out=1';
-/** No session lasts longer. */
-const SESSION_SECONDS = 12 * 3_600;
-/** Why a sign-in link has failed. @type {Record<string, string>} */
+const SIGN_OUT_POLL_MS = 1_000;
+const SIGNING_OUT =
+  'Signing out. The exchange has not yet confirmed that the session has ended. Keep this page open.';
+const SIGNED_OUT = 'Signed out. The exchange has ended the session.';
+/** Why a sign-in link has failed, in words that stay true. @type {Record<string, string>} */
 const LINKS = {
-  ACCOUNT_SUSPENDED: SUSPENDED,
-  LINK_USED: 'This sign-in link has been used or has expired. Ask for a new one.',
-  UNKNOWN_KEY: 'The key of this sign-in link was revoked or replaced. Ask for a new one.',
-  UNAVAILABLE: 'The exchange cannot sign you in now. Open the link again in a moment.',
+  ACCOUNT_SUSPENDED: 'The account of this sign-in link was suspended when you opened it.',
+  INVALID_PARAMETER: 'This sign-in link is incomplete. Copy all of it, or ask for a new one.',
+  LINK_USED: 'This sign-in link is used, expired or incomplete. Ask for a new one.',
+  TLS_REQUIRED: 'This sign-in link needs HTTPS. Ask the exchange for its HTTPS address.',
+  UNKNOWN_KEY:
+    'This sign-in link is incomplete, or its key was revoked or replaced. Ask for a new one.',
 };
+const LINK_FAILED = 'The exchange could not sign you in. Open the link again in a moment.';
 
 /** @type {import('./panel').Mount} */
 export function mountAccess(model, actions) {
+  poll(SIGN_OUT_POLL_MS, continueSignOut);
   poll(POLL_MS, async () => {
-    if (document.cookie.includes(SIGNED_OUT)) await endSession(actions);
     if (model.signedOut !== SUSPENDED) return;
     await actions.call('GET', '/v1/account');
     location.reload();
@@ -45,19 +47,18 @@ export function mountAccess(model, actions) {
   // The Back button must not bring back a page that was frozen before the sign-out.
   addEventListener('pageshow', ({ persisted }) => persisted && location.reload());
   let isTold = model.isDemo;
-  const failure = new URLSearchParams(location.search).get('link') ?? '';
-  write(byId('link-problem'), Object.hasOwn(LINKS, failure) ? LINKS[failure] : '');
+  showLinkFailure();
 
   // A browser offers its cryptography only to a secure page.
   byId('sign-in').hidden = !isSecureContext;
   byId('link-only').hidden = isSecureContext;
   onValidSubmit(byId('sign-in', HTMLFormElement), checkKey, (key) => signIn(actions, key));
   onSubmit(byId('sign-out', HTMLFormElement), async () => {
-    if (!(await mayLoseReceipt())) return;
+    if (!(await mayLoseRequests(model)) || !(await mayLoseReceipt())) return;
     forget();
     if (!model.isDemo) {
-      document.cookie = `${SIGNED_OUT}; Path=/; Max-Age=${SESSION_SECONDS}; SameSite=Strict`;
-      await endSession(actions);
+      beginSignOut();
+      await continueSignOut();
     }
     tabs.postMessage(null);
     leave();
@@ -67,6 +68,7 @@ export function mountAccess(model, actions) {
     shows: ['account'],
     draw() {
       if (model.account && !isTold) tabs.postMessage(model.account.number);
+      if (model.account && !isSigningOut()) byId('leaving').hidden = true;
       isTold ||= model.account !== null;
       byId('me').dataset.access = accessOf(model);
       byId('me').toggleAttribute('data-needs-tls', model.signedOut === NEEDS_TLS);
@@ -121,18 +123,38 @@ async function signIn(actions, { key, secret }) {
   location.assign(path);
 }
 
+/** Tells why a sign-in link has failed. A reload does not tell it again. */
+function showLinkFailure() {
+  const address = new URL(location.href);
+  const code = address.searchParams.get('link');
+  if (code === null) return;
+  write(byId('link-problem'), Object.hasOwn(LINKS, code) ? LINKS[code] : LINK_FAILED);
+  address.searchParams.delete('link');
+  history.replaceState(null, '', address);
+}
+
+/** Makes one attempt at a pending sign-out, and shows how it stands. */
+async function continueSignOut() {
+  const banner = byId('leaving');
+  if (isSigningOut()) {
+    banner.hidden = false;
+    write(banner, SIGNING_OUT);
+    await pursueSignOut();
+  }
+  if (!isSigningOut()) write(banner, SIGNED_OUT);
+}
+
 /**
- * Asks the server to end the session. Without an answer the mark stays, and the poll asks again.
+ * Asks first if requests have no outcome, because a sign-out erases them.
  *
- * @param {Actions} actions
+ * @param {Model} model
  */
-async function endSession(actions) {
-  // Every answer removes the session's cookie, also a refusal.
-  const isAnswered = await actions.call('DELETE', '/v1/session').then(
-    () => true,
-    (error) => statusOf(error) !== null,
-  );
-  if (isAnswered) document.cookie = `${SIGNED_OUT}; Path=/; Max-Age=0`;
+function mayLoseRequests({ pending }) {
+  const warnings = pending
+    .all()
+    .map(({ symbol, text, kind }) => `The ${kind} has no outcome yet: ${symbol} ${text}.`);
+  if (warnings.length > 0) warnings.push('If you sign out, the page gives up on that.');
+  return confirmed('Sign out', warnings, 'Sign out anyway');
 }
 
 /** Asks first if the browser has the receipt of an application, which may be the only copy. */

@@ -176,8 +176,11 @@ class Application {
    * @param {boolean} hidesForm
    */
   #write(text, hidesForm) {
-    write(byId('application'), text);
+    const line = byId('application');
+    const isNews = text !== '' && text !== line.textContent;
+    write(line, text);
     this.#form.hidden = hidesForm;
+    if (isNews) line.scrollIntoView({ block: 'nearest' });
   }
 
   /** @param {string} secret */

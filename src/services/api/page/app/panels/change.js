@@ -8,6 +8,7 @@ import {
   holdWarnings,
   isOpen,
   openOf,
+  protectionOf,
   restingPrice,
   stopWarnings,
   termsOf,
@@ -19,7 +20,11 @@ import { showProblem } from './order-problem.js';
 
 /** @import { Instrument, Order, Terms } from '../../messages' */
 /** @import { ValidationError } from '../order.js' */
-/** @typedef {{ orderId: string, terms: Partial<Terms>, isBusy: boolean }} Edit */
+/**
+ * `protection` is in basis points from a stop price to its limit, once that is known.
+ *
+ * @typedef {{ orderId: string, terms: Partial<Terms>, isBusy: boolean, protection?: number }} Edit
+ */
 
 const NAMES = /** @type {const} */ (['quantity', 'price', 'stopPrice']);
 /** The least time in which somebody reads a refusal. */
@@ -53,7 +58,7 @@ export function mountChange(model, actions) {
     draw();
   });
 
-  return { shows: ['orders', 'instruments'], draw, open };
+  return { shows: ['orders', 'instruments', 'pending'], draw, open };
 
   /** @type {import('./panel').Actions['change']} */
   function open(order) {
@@ -66,12 +71,25 @@ export function mountChange(model, actions) {
       field.value = edit.terms[name] ?? '';
       useField(field, Boolean(field.value));
     }
+    if (order.protectionPrice && !order.triggered) askProtection(edit, order.symbol);
     showProblem(form, null);
     dialog.showModal();
     draw();
     return new Promise((resolve) => {
       dialog.addEventListener('close', () => resolve(), { once: true });
     });
+  }
+
+  /**
+   * @param {Edit} own
+   * @param {string} symbol
+   */
+  async function askProtection(own, symbol) {
+    const path = `/v1/account/protection?symbol=${encodeURIComponent(symbol)}`;
+    // Without an answer the dialog names no limit.
+    const { basisPoints } = await actions.call('GET', path).catch(() => ({}));
+    own.protection = basisPoints ?? undefined;
+    draw();
   }
 
   /** The order as it is now, and the edits: as typed, and as the server takes them. */
@@ -95,7 +113,9 @@ export function mountChange(model, actions) {
     if (!dialog.open) return;
     byId('change-send').ariaDisabled = String(edit.isBusy);
     const now = read();
-    if (now) write(byId('change-result'), resultOf(now.order, now.changes));
+    const isSlow = model.requests.some((it) => it.isSlow && it.orderIds.includes(edit.orderId));
+    if (edit.isBusy && isSlow) write(byId('change-result'), 'Sent. Waiting for the exchange.');
+    else if (now) write(byId('change-result'), resultOf(now, edit.protection));
     else if (!edit.isBusy) write(byId('change-result'), obstacle());
   }
 
@@ -164,13 +184,28 @@ function changed(order, changes) {
 }
 
 /**
- * @param {Order} order
- * @param {Partial<Terms>} changes
+ * The limit that a waiting stop order has after a change. The exchange computes it anew, unless
+ * the order only gets smaller.
+ *
+ * @param {{ instrument: Instrument, order: Order, changes: Partial<Terms> }} edited
+ * @param {number} [protection]
  */
-function resultOf(order, changes) {
+function limitAfter({ instrument, order, changes }, protection) {
+  if (!order.protectionPrice || order.triggered) return undefined;
+  const grows = Number(changes.quantity) > Number(editableTerms(order).quantity);
+  if (changes.stopPrice === undefined && !grows) return order.protectionPrice;
+  const stop = Number(changes.stopPrice ?? order.stopPrice);
+  if (protection === undefined || !(stop > 0)) return undefined;
+  return protectionOf(instrument, order.side, stop, protection);
+}
+
+/** @type {(...edit: Parameters<typeof limitAfter>) => string} */
+function resultOf(edited, protection) {
+  const { order, changes } = edited;
+  const after = { ...changed(order, changes), protectionPrice: limitAfter(edited, protection) };
   const executed = Number(order.executedQuantity);
   const filled = executed > 0 ? `Filled so far: ${whole(executed)}. ` : '';
-  return `${filled}Open after the change: ${describe(changed(order, changes)).toLowerCase()}.`;
+  return `${filled}Open after the change: ${describe(after).toLowerCase()}.`;
 }
 
 /**

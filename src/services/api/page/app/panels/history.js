@@ -4,6 +4,7 @@ import { Rows, byId, valuesOf, write } from '../dom.js';
 import { codeOf, statusOf } from '../exchange.js';
 import { clock, day, isoDate } from '../format.js';
 import { FieldError, onValidSubmit, showFaults } from '../forms.js';
+import { HISTORY_LAG_MS } from '../pages.js';
 import { poll } from '../poll.js';
 import { inWords } from '../problems.js';
 import { fileOf } from '../statement.js';
@@ -17,8 +18,6 @@ const PAGE = 200;
 /** The least time between two readings, for each page that is shown. */
 const PAUSE_MS = 1_000;
 const RETRY_MS = 5_000;
-/** The time that the server's history gets to store a bust or a correction. */
-const HISTORY_LAG_MS = 5_000;
 
 /** @type {import('./panel').Mount} */
 export function mountHistory(model, actions) {

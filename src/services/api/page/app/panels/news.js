@@ -1,9 +1,11 @@
-// Shows the notices, and the requests that are in doubt, in every view.
+// Shows the notices, and the requests that are slow or in doubt, in every view.
 
+import { cancelIdOf } from '../cancellation.js';
 import { byId } from '../dom.js';
 import { clock, day } from '../format.js';
 import { NOTICES_MAX, byUrgency, hasNewFill, noticeOf } from '../news.js';
-import { isOpen } from '../order.js';
+import { presentOf } from '../present.js';
+import { SUSPENDED } from '../standing.js';
 
 /** @import { Notice } from '../news.js' */
 /** @import { PendingRequest } from '../pending.js' */
@@ -15,10 +17,21 @@ const LINES_MAX = 3;
 const PAGED_MAX = 5 * LINES_MAX;
 /** @type {Record<PendingRequest['kind'], string>} */
 const DOUBTS = {
-  order: 'Checking whether it was entered. Do not send it again.',
-  change: 'Checking whether it was changed.',
-  cancel: 'Still trying to cancel it.',
-  cancelAll: 'Checking whether they were canceled.',
+  order: 'No answer yet. Checking whether it was entered. Do not send it again.',
+  change: 'No answer yet. Checking whether it was changed.',
+  cancel: 'No answer yet. Still trying to cancel.',
+};
+/** @type {typeof DOUBTS} */
+const WITHOUT_SESSION = {
+  order: 'No answer yet. Sign in again to learn whether it was entered.',
+  change: 'No answer yet. Sign in again to learn whether it was changed.',
+  cancel: 'It may not be canceled yet. Sign in again, and the cancel goes on.',
+};
+/** @type {typeof DOUBTS} */
+const DELAYS = {
+  order: 'Sent. Waiting for the exchange.',
+  change: 'Changing. Waiting for the exchange.',
+  cancel: 'Canceling. Waiting for the exchange.',
 };
 
 /** @type {import('./panel').Mount} */
@@ -41,14 +54,11 @@ export function mountNews(model) {
 
   function draw() {
     takePassing();
-    const doubts = model.requests.filter(({ isInDoubt }) => isInDoubt);
-    const lasting = [...model.news.lasting.values()].sort(byUrgency);
+    const lasting = model.account ? present(model.news.lasting).sort(byUrgency) : [];
     const isPaged = lasting.length <= PAGED_MAX;
     const lines = [
-      ...doubts.map(({ symbol, text, kind }) =>
-        titled(symbol, `${text}. No answer yet. ${DOUBTS[kind]}`),
-      ),
-      ...linesOf([...passing.values()], false),
+      ...requestLines(),
+      ...linesOf(present(passing), false),
       ...linesOf(lasting, isPaged),
     ];
     // A screen reader would read the same lines out again.
@@ -65,13 +75,12 @@ export function mountNews(model) {
     byId('close-news').hidden = lasting.length === 0;
   }
 
-  /** Begins to show the new passing notices, and drops those that are no longer true. */
+  /** Begins to show the new passing notices, and drops those that another one has superseded. */
   function takePassing() {
     const { news } = model;
     for (const [key, item] of news.passing) {
       passing.delete(key);
       passing.set(key, item);
-      if ('orderId' in item && isOpen(item)) dropNoneOpen();
       setTimeout(() => {
         if (passing.get(key) !== item) return;
         passing.delete(key);
@@ -80,34 +89,34 @@ export function mountNews(model) {
     }
     news.passing.clear();
     for (const [key, item] of passing) {
-      noteCancel(item);
-      const isReplaced = news.lasting.has(key) || passing.has(`cancel ${key}`);
-      if (!model.account || isReplaced || isOutdated(item)) passing.delete(key);
+      const hasSuccessor = news.lasting.has(key) || passing.has(cancelIdOf({ orderId: key }));
+      const isChanged = 'orderId' in item && model.blotter.latestId(key) !== key;
+      if (!model.account || hasSuccessor || isChanged) passing.delete(key);
     }
   }
 
-  /** That no order is open after "Cancel all" is true only until the next one. */
-  function dropNoneOpen() {
-    for (const notices of [passing, model.news.lasting]) {
-      const item = notices.get('cancel all');
-      if (item && 'text' in item && !item.whileOpen) notices.delete('cancel all');
-    }
+  /**
+   * The notices as they are true now. Those that are over are removed.
+   *
+   * @param {Map<string, Notice>} notices
+   */
+  function present(notices) {
+    return [...notices].flatMap(([key, notice]) => {
+      const now = presentOf(notice, model);
+      if (!now) notices.delete(key);
+      return now ?? [];
+    });
   }
 
-  /** @param {Notice} item which, if it tells of a fill, stays news when the rest is canceled */
-  function noteCancel(item) {
-    if (!('orderId' in item) || !hasNewFill(item)) return;
-    const now = model.blotter.order(item.orderId);
-    if (now?.orderId !== item.orderId || now.status !== 'CANCELED') return;
-    Object.assign(item, { status: now.status, cancelReason: now.cancelReason });
-  }
-
-  /** @param {Notice} item whose order may have been changed or canceled since */
-  function isOutdated(item) {
-    if (!('orderId' in item)) return false;
-    const now = model.blotter.order(item.orderId);
-    if (!now) return false;
-    return now.orderId !== item.orderId || (now.status === 'CANCELED' && !item.cancelReason);
+  function requestLines() {
+    // A suspension cancels all orders, and no sign-in helps.
+    const lacksSession = model.signedOut !== null && model.signedOut !== SUSPENDED;
+    return (lacksSession ? model.pending.all() : model.requests)
+      .filter(({ isInDoubt, isSlow }) => isInDoubt || isSlow)
+      .map(({ symbol, text, kind, isInDoubt }) => {
+        const texts = lacksSession ? WITHOUT_SESSION : isInDoubt ? DOUBTS : DELAYS;
+        return titled(symbol, `${text}. ${texts[kind]}`);
+      });
   }
 
   /**
@@ -127,7 +136,7 @@ export function mountNews(model) {
     if ('text' in item) return titled(item.symbol, text);
     const title = model.titleOf(item.symbol, item.instrumentId);
     const isToday = (/** @type {number} */ time) => day(time) === day(model.time || time);
-    const filled = 'orderId' in item && hasNewFill(item) && model.blotter.lastFillTime(item);
+    const filled = 'orderId' in item && hasNewFill(item) && model.blotter.lastFill(item)?.time;
     if (filled) {
       const date = isToday(filled) ? '' : `${day(filled)} `;
       return `${date}${clock(filled)} ${title}: ${text}`;

@@ -33,12 +33,12 @@ export function fillOrderRow(cells, item, name, today) {
  * @param {Cells} cells
  * @param {Fill} fill
  */
-function fillTrade(cells, { price, fee, busted }) {
+function fillTrade(cells, { price, fee, busted, corrected }) {
   write(cells.price, exact(price));
   write(cells.terms, '');
   write(cells.filled, exact(fee));
   write(cells.average, '');
-  write(cells.outcome, busted ? 'Busted' : '');
+  write(cells.outcome, busted ? 'Busted' : corrected ? 'Corrected' : '');
 }
 
 /**

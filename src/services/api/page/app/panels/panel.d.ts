@@ -18,11 +18,10 @@ export type Actions = {
   setResolution(resolution: Resolution): void;
   /** Searches all instruments, including those that the stream does not cover. */
   find(text: string): Promise<Product[]>;
-  /** These four tell their own outcome. They resolve with it, or once the request is in doubt. */
+  /** These three tell their own outcome. They resolve with it, or once the request is in doubt. */
   enter(order: NewOrder, show: ShowRefusal): Promise<void>;
   replace(order: Order, changes: Partial<Terms>, show: ShowRefusal): Promise<void>;
-  cancel(order: Order): Promise<void>;
-  cancelAll(): Promise<void>;
+  cancel(orders: Order[]): Promise<void>;
   /** Asks for an order's new terms. Resolves when the dialog has closed. */
   change(order: Order): Promise<void>;
   /** Any request of the REST API. */
