@@ -72,6 +72,7 @@ missing_other_packages() {
     fi
     wants test || return 0
     missing_commands "$TEST_COMMANDS"
+    missing_libraries nginx haproxy
     ! wants long || missing_commands perf:linux-perf
     ! wants long || PATH=$PATH:/usr/sbin missing_commands mkfs.xfs:xfsprogs
     # The header files with which QuickFIX is compiled.
@@ -84,7 +85,12 @@ missing_other_packages() {
 
 missing_for_guests() {
     PATH=$PATH:/usr/sbin missing_commands "$GUEST_COMMANDS"
-    for package in $(apt-cache depends --important qemu-system-x86 qemu-system-common 2>/dev/null |
+    missing_libraries qemu-system-x86 qemu-system-common
+}
+
+# The libraries of packages that are only unpacked.
+missing_libraries() {
+    for package in $(apt-cache depends --important "$@" 2>/dev/null |
         sed -n 's/^ *Depends: \(lib.*\)/\1/p' | sort -u); do
         dpkg-query --show --showformat='${db:Status-Status}' "$package" 2>/dev/null | grep -qx installed ||
             printf '%s ' "$package"
@@ -221,15 +227,16 @@ install_ruff() {
     cp "${0%/*}/ruff.txt" "$TOOLS/ruff.txt"
 }
 
-# Only the program: installing the package would start a service.
-install_prometheus() {
-    command -v prometheus >/dev/null || [ -x "$TOOLS/bin/prometheus" ] && return 0
-    say "unpacking Debian's prometheus in $TOOLS"
+# Only the program, by its path below /usr: installing its package would start a service.
+unpack_server() {
+    name=${1#*/}
+    command -v "$name" >/dev/null || [ -x "$TOOLS/bin/$name" ] && return 0
+    say "unpacking Debian's $name in $TOOLS"
     (
-        cd "$TOOLS" && apt-get -qq -o APT::Sandbox::User="$(id -un)" download prometheus &&
-            dpkg-deb --fsys-tarfile prometheus_*.deb | tar -x --strip-components=2 ./usr/bin/prometheus &&
-            rm prometheus_*.deb
-    ) >&2 || stop "no prometheus: run apt-get update, or put the program on the PATH"
+        cd "$TOOLS/bin" && apt-get -qq -o APT::Sandbox::User="$(id -un)" download "$name" &&
+            dpkg-deb --fsys-tarfile "$name"_*.deb | tar -x --strip-components=3 "./usr/$1" &&
+            rm "$name"_*.deb
+    ) >&2 || stop "no $name: run apt-get update, or put the program on the PATH"
 }
 
 # For tests/guests. Unpacked, not installed: the host would boot that kernel, and these packages
@@ -307,7 +314,7 @@ install_cargo_command cargo-nextest 0.9.143
 wants test || exit 0
 install_npm_packages
 install_python_packages
-install_prometheus
+for server in bin/prometheus sbin/nginx sbin/haproxy bin/caddy; do unpack_server $server; done
 wants long || exit 0
 install_long_python_packages
 install_cargo_command cargo-deny 0.19.0

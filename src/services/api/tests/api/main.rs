@@ -16,6 +16,7 @@ mod once;
 mod outcomes;
 mod page;
 mod page_access;
+mod proxies;
 mod renames;
 mod rights;
 mod sessions;
