@@ -66,9 +66,12 @@ pub(crate) async fn sign_out(
     headers: HeaderMap,
 ) -> Result<StatusCode, ApiError> {
     // A session needs no rights to end: it would get them back with its key.
-    if let Some(session) = valid_session(&app, &headers) {
-        store(&app, move |sessions| sessions.sign_out(&session)).await?;
-    } else {
+    let has_ended_it = match valid_session(&app, &headers) {
+        // A new sign-in may end it first, while this request waits for its turn.
+        Some(session) => store(&app, move |sessions| sessions.sign_out(&session)).await?,
+        None => false,
+    };
+    if !has_ended_it {
         caller(&request)?;
     }
     Ok(StatusCode::NO_CONTENT)
