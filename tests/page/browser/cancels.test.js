@@ -1,4 +1,4 @@
-// A cancel is pursued until its outcome is known, and reaches only the orders that it was meant for.
+// A cancel is pursued until its outcome is known, and reaches only the orders it was meant for.
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
@@ -105,4 +105,24 @@ test("another account finds nothing of the first, and does not pursue the first 
     const filled = kept.filter(([, value]) => !['', '[]'].includes(value));
     assert.deepEqual(filled, [['owner', '1002']]);
     assert.deepEqual(await notices(page), []);
+  }));
+
+test('a cancel is repeated while order entry is unavailable, but not for ever', () =>
+  play(async (page, exchange) => {
+    for (const price of ['24.10', '24.20']) exchange.enter({ quantity: '100', price });
+    exchange.cancelsToRefuse = 2;
+    await cancelAll(page);
+    await sees(page, '#lists', 'Open orders 0');
+    exchange.enter({ quantity: '100', price: '24.30' });
+    exchange.cancelsToRefuse = 2;
+    await sees(page, '#orders tr', '24.30');
+    await cancel(page);
+    await sees(page, '#news', 'Buy 100 at 24.30. Canceled.');
+
+    exchange.enter({ quantity: '100', price: '24.40' });
+    exchange.cancelsToRefuse = Infinity;
+    await sees(page, '#orders tr', '24.40');
+    await cancel(page);
+    await sees(page, '#news', 'Not canceled. The exchange was not available.');
+    await sees(page, '#lists', 'Open orders 1');
   }));

@@ -127,29 +127,6 @@ test('an order whose responses are lost is retried and entered once', () =>
     { mayWrite: /ERR_EMPTY_RESPONSE/ },
   ));
 
-test('a cancel is repeated while order entry is unavailable, but not for ever', () =>
-  visit(
-    address,
-    async (page) => {
-      await sees(page, '#send', 'Buy 100 at 25.05');
-      for (const name of ['Cancel all', 'Cancel buy 100 ACME']) {
-        await push(page.locator('#send'));
-        await sees(page, '#lists', 'Open orders 1');
-        exchange.cancelsToRefuse = 2;
-        await page.getByRole('button', { name }).press('Enter');
-        if (name === 'Cancel all') await page.getByText('Cancel them').press('Enter');
-        await sees(page, '#lists', 'Open orders 0');
-      }
-      await push(page.locator('#send'));
-      exchange.cancelsToRefuse = Infinity;
-      await push(page.locator('#cancel-all'));
-      await page.getByText('Cancel them').press('Enter');
-      await sees(page, '#news', 'Not canceled. The exchange was not available.');
-      await sees(page, '#lists', 'Open orders 1');
-    },
-    { mayWrite: /\b50[34]\b/ },
-  ));
-
 test('an order that is canceled at once says so', () =>
   visit(address, async (page) => {
     await sees(page, '#send', 'Buy 100 at 25.05');

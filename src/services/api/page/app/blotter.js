@@ -4,6 +4,7 @@ import { day, isoDate } from './format.js';
 import { News, byUrgency, put } from './news.js';
 import { bustedOf, isOpen } from './order.js';
 import { newestFirst } from './series.js';
+import { restoreTold } from './told.js';
 
 /** @import { Fill, Order, OrderResponse } from '../messages' */
 /** @import { Pending, PendingRequest } from './pending.js' */
@@ -45,6 +46,7 @@ export class Blotter {
   /** @param {Pending} pending */
   constructor(pending) {
     this.#pending = pending;
+    restoreTold(this.news);
   }
 
   /**

@@ -289,14 +289,16 @@ function urgencyOf(item) {
 
 /** @param {Notice} item */
 export function noticeOf(item) {
-  if ('text' in item)
-    return item.text + (item.countsOpen ? ` Still open: ${whole(item.whileOpen?.length)}.` : '');
+  if ('text' in item) return item.countsOpen ? withCount(item) : item.text;
   if ('kind' in item) return entitlementOf(item);
   const text = tellsOfTrades(item) ? totalOf(item) : progressOf(item);
   if (!item.askedPrice || !isOpen(item)) return text;
   const move = `from ${exact(item.askedPrice)} to ${exact(item.price)}`;
   return `${text} The price band has moved your limit ${move}.`;
 }
+
+/** @param {Outcome} outcome */
+const withCount = ({ text, whileOpen }) => `${text} Still open: ${whole(whileOpen?.length)}.`;
 
 /** @param {OrderNotice} item with no fill to tell */
 function progressOf(item) {

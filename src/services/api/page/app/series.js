@@ -1,4 +1,4 @@
-// Lists in time order: trades, fills and candles.
+// Lists in time order: trades, fills, candles and frame rates.
 
 /** @import { WireCandle } from '../messages' */
 /**
@@ -39,3 +39,18 @@ export function putCandle(candles, candle) {
   const isKnown = candles[place]?.time === candle.time;
   candles.splice(place, isKnown ? 1 : 0, candle);
 }
+
+/** Of frame rates; no sparkline shows more. */
+const SECONDS_MAX = 60;
+
+/**
+ * The frame rates of the last seconds, oldest first, with those of a new sample.
+ *
+ * @param {{ received: number[], sent: number[] }} frames
+ * @param {import('../messages').Port} port
+ */
+export const withRates = (frames, { received, sent, history }) =>
+  history ?? {
+    received: [...frames.received, received].slice(-SECONDS_MAX),
+    sent: [...frames.sent, sent].slice(-SECONDS_MAX),
+  };

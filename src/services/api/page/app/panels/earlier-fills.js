@@ -20,12 +20,12 @@ export function mountEarlierFills(model, actions) {
     const snapshot = model.snapshots;
     if (readFor === snapshot || !model.account || model.isDemo) return;
     readFor = snapshot;
-    const { fills, gap } = await read().catch((error) => {
+    const found = await read().catch((error) => {
       // A server without history does not get it by being asked again.
       if (statusOf(error) !== 404) readFor = null;
       return { fills: [], gap: `${MISSING} ${inWords(error)}` };
     });
-    if (snapshot === model.snapshots && model.account) model.takeFillsOfDate(fills, gap);
+    if (snapshot === model.snapshots && model.account) model.takeFillsOfDate(found);
   });
 
   return {
