@@ -13,8 +13,8 @@ use crate::wire::error::ApiError;
 pub(crate) struct HostAllowlist(pub(crate) Vec<String>);
 
 impl HostAllowlist {
-    /// Accepts a Host header that is an IP address, `localhost` or one of the names. It also accepts
-    /// a request without one: a browser always sends it, and the health checks of proxies do not.
+    /// Accepts a Host header that is an IP address, `localhost` or one of the names. A request may
+    /// also have none: a browser always sends it, but the health check of a proxy may not.
     pub(crate) fn check(&self, headers: &HeaderMap) -> Result<(), ApiError> {
         let Some(name) = name_in(headers) else { return Ok(()) };
         let is_allowed = name.parse::<IpAddr>().is_ok()

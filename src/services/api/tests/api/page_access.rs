@@ -95,21 +95,21 @@ fn a_lone_node_counts_its_committed_frames_over_a_restart_and_no_login_as_an_ord
     assert!(committed(&venue) > before);
 }
 
-#[test]
-fn a_sign_out_beside_a_stopped_node_ends_the_session_once_the_node_goes_on() {
-    rialto_site::keep_users_deadlines();
-    access("stopped", &mut crate::venue::start(1, ""), 1, |venue, act| {
-        match act {
-            "key" => return key(venue),
-            "stop" => venue.node(1).suspend(),
-            _ => venue.signal(1, "CONT"),
-        }
-        String::new()
-    });
-}
-
 mod long {
     use super::*;
+
+    #[test]
+    fn a_sign_out_beside_a_stopped_node_ends_the_session_once_the_node_goes_on() {
+        rialto_site::keep_users_deadlines();
+        access("stopped", &mut crate::venue::start(1, ""), 1, |venue, act| {
+            match act {
+                "key" => return key(venue),
+                "stop" => venue.node(1).suspend(),
+                _ => venue.signal(1, "CONT"),
+            }
+            String::new()
+        });
+    }
 
     #[test]
     fn system_claims_nothing_without_a_quorum_and_signing_out_still_works() {

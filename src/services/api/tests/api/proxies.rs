@@ -1,5 +1,5 @@
-//! The server behind reverse proxies: Debian's nginx, HAProxy and Caddy with the blocks of the
-//! manual, and the headers that others send.
+//! The server behind reverse proxies: the three of the manual, with its blocks and Debian's
+//! programs, and the headers that others send.
 
 use std::fs;
 use std::io::Write as _;
