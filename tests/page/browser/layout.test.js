@@ -4,6 +4,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { violations } from './axe.js';
+import { PHONE, push } from './finger.js';
 import { refusal } from './orders.js';
 import { fill, showList, useScenarios } from './scenario.js';
 import { sees } from './visitor.js';
@@ -94,7 +95,7 @@ for (const viewport of SIZES) {
       for (const code of ['STOP_PRICE_PASSED', 'INSUFFICIENT_FUNDS']) {
         exchange.refusal = refusal(422, code);
         await fill(page, '#ticket', { quantity: code === 'STOP_PRICE_PASSED' ? '100' : '200' });
-        await page.locator('#send').click();
+        await push(page.locator('#send'));
         await sees(page, '#problem', 'Not entered.');
         await inspect(page, code.toLowerCase());
         await assertInSight(page.locator('#problem'));
@@ -138,3 +139,30 @@ for (const viewport of SIZES) {
       }
     }, options));
 }
+
+test("at 1280 x 800 the candle's readout is whole", () =>
+  play(
+    async (page) => {
+      await sees(page, '#candle', /V 100$/);
+      const isWhole = await page
+        .locator('#candle')
+        .evaluate((it) => it.scrollWidth <= it.clientWidth);
+      assert.ok(isWhole);
+      await inspect(page, 'readout');
+    },
+    { viewport: { width: 1280, height: 800 } },
+  ));
+
+test('on a small phone the price axis has more than the last price', () =>
+  play(async (page) => {
+    await page.addInitScript(() => {
+      const { fillText } = CanvasRenderingContext2D.prototype;
+      CanvasRenderingContext2D.prototype.fillText = function (text, x, y) {
+        if (/^2\d\.\d\d$/.test(text) && text !== '25.00') document.body.dataset.price = text;
+        fillText.call(this, text, x, y);
+      };
+    });
+    await page.reload();
+    await page.locator('body[data-price]').waitFor();
+    await inspect(page, 'axis');
+  }, PHONE));

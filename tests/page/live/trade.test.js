@@ -5,6 +5,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { violations } from '../browser/axe.js';
+import { push } from '../browser/finger.js';
 import { sees, useBrowser } from '../browser/visitor.js';
 
 /** @import { Page } from 'playwright-core' */
@@ -43,7 +44,7 @@ test('buy from another broker, leave an order in the book, cancel it', () =>
       await sees(page, '#ladder .mine', /23\.00\s*40/);
       assert.deepEqual(await bookOf(page), await bookOverRest(page));
 
-      await page.getByRole('button', { name: 'Cancel buy 40 ACME' }).click();
+      await push(page.getByRole('button', { name: 'Cancel buy 40 ACME' }));
       await sees(page, '#orders-empty', 'No open orders');
       await sees(page, '#spread', 'no orders');
       assert.deepEqual(await bookOf(page), await bookOverRest(page));
@@ -67,6 +68,7 @@ test('the API reference lists every endpoint', () =>
     await sees(page, 'article#post-v1-order', 'Enters an order');
     await page.getByRole('link', { name: 'NewOrder' }).click();
     await sees(page, 'article#NewOrder', 'clientOrderId');
+    await sees(page, 'article small', /Example: \[\["/);
     const paths = await page.evaluate(async () => {
       const answer = await fetch('/openapi.json');
       return Object.keys((await answer.json()).paths);
