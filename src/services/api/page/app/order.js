@@ -286,6 +286,8 @@ export function outcomeOf(order) {
  */
 const CANCEL_REASONS = {
   USER: 'at your request',
+  IMMEDIATE_OR_CANCEL: 'no more could trade at once',
+  REGULATORY: 'your account was suspended, or may no longer hold this order',
   COLLAR: 'the price was too far from the last trade',
   SELF_MATCH: 'it would have traded with another order of yours',
 };
