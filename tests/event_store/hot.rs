@@ -32,6 +32,7 @@ impl HotLog {
     fn start(&self) -> Writer {
         let (mut writer, _) = open(&self.disk.0).unwrap();
         writer.use_hot_segments(&place(&self.memory.0, 4)).unwrap();
+        await_next_segment(&writer);
         writer
     }
 
@@ -51,6 +52,10 @@ impl HotLog {
         }
         open(&copy.0).unwrap().1.chain.next_sequence - 1
     }
+}
+
+fn await_next_segment(writer: &Writer) {
+    eventually("the next segment is ready", || writer.reader().hot_statistics().bytes > SEGMENT);
 }
 
 fn commit_to(writer: &mut Writer, end: u64) {
@@ -203,6 +208,7 @@ fn hot_segments_have_the_modes_of_the_log() {
     writer.use_hot_segments(&place(&log.memory.0, 4)).unwrap();
     let mode = |path: &Path| path.metadata().unwrap().mode() & 0o777;
     assert_eq!(mode(&log.disk.0.join("hot")), 0o750);
+    await_next_segment(&writer);
     assert_eq!(log.hot_files().iter().map(|path| mode(path)).collect::<Vec<_>>(), [0o640; 2]);
 }
 
