@@ -114,8 +114,8 @@ pub enum ReportError {
         /// The error of the operating system.
         source: io::Error,
     },
-    /// An export of a date without a session would be empty, although there was trading on it.
-    #[error("{0}, and that date has no session of its own: export --date {date}", date = .0.date)]
+    /// The export of a date would be empty, although there was trading on it.
+    #[error("{0}, and no session of that date has any: export --date {date}", date = .0.date)]
     InnerDate(crate::LongDay),
     /// The database has tables of another program.
     #[error(

@@ -99,11 +99,6 @@ struct Output {
 
 impl Export<'_> {
     fn run(&self, store: &mut Store, extension: &str) -> Result<Vec<Exported>, ReportError> {
-        if self.days.is_empty()
-            && let Some(day) = LongDay::find(store, self.all, self.date)?
-        {
-            return Err(ReportError::InnerDate(day));
-        }
         let directory = self.directory;
         let existed = directory.exists();
         create_directory(directory).map_err(ReportError::io("create", directory))?;
@@ -130,6 +125,11 @@ impl Export<'_> {
             outputs.push(Output { replacement, events: 0 });
         }
         write(store, self, &mut outputs)?;
+        if outputs.iter().all(|output| output.events == 0)
+            && let Some(day) = LongDay::find(store, self.all, self.date)?
+        {
+            return Err(ReportError::InnerDate(day));
+        }
         // A full disk must show before the first file replaces that of an earlier export.
         for Output { replacement, .. } in &outputs {
             replacement.file.sync_all().map_err(ReportError::io("write", replacement.path()))?;

@@ -120,3 +120,20 @@ fn a_day_of_several_dates_is_taxed_by_time_and_no_export_denies_its_trades() {
     must_end(&export("2026-11-26"), 0, note);
     must_end(&report(&scratch, "trades --from 2026-11-24 --to 2026-11-24"), 0, note);
 }
+
+#[test]
+fn an_idle_session_does_not_make_the_export_of_an_inner_date_succeed() {
+    let (scratch, mut exchange) = new_exchange();
+    trade_in_a_new_session(&mut exchange);
+    exchange.next_date();
+    exchange.sell(ALFA, 2, "2 ACME 250000");
+    exchange.buy(BETA, 2, "2 ACME 250000");
+    exchange.give(&day_end());
+    exchange.start_day();
+    exchange.give(&day_end());
+    catch_up(&scratch, &scratch.sqlite());
+
+    let export = report(&scratch, "regulators --date 2026-11-24 --out out --logs logs");
+    must_end(&export, 1, "export --date 2026-11-23");
+    assert_eq!(trades(&scratch, "20261124_Trade.jsonl"), None);
+}
