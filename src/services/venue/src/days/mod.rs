@@ -181,7 +181,10 @@ impl Projection for Market {
                     self.failure = Some("this program does not know the market's time zone".into());
                 }
             },
-            Event::TradingAction(action) => self.halt.learn(action, time),
+            Event::TradingAction(action) => {
+                self.halt.learn(action, time);
+                self.limit.learn_phase(action);
+            }
             Event::VersionActivated(active) => {
                 self.rules = Rules::of(active.version);
                 self.limit.learn_rules(self.rules, time);

@@ -78,6 +78,24 @@ fn after_a_stop_over_midnight_the_first_login_is_in_the_new_day() {
 }
 
 #[test]
+fn a_market_that_an_operator_has_closed_does_not_open_at_midnight() {
+    let clock = TestClock::new();
+    let mut venue = start(VenuePlan::new(1).only(&[Program::Days]), &clock);
+    venue.operate(&["phase", "closed"]);
+    venue.operate(&["phase", "continuous", "--symbol", "ACME"]);
+    restart_at(&mut venue, &[1], &clock, at("2009-12-29", 10 * HOUR));
+    must_be_in_day(&venue.broker("ALFA01"), "2009-12-29");
+
+    venue.operate(&["phase", "closed"]);
+    restart_at(&mut venue, &[1], &clock, at("2009-12-30", 10 * HOUR));
+    let manifest = venue.directory(1).join("archive/0912290001/manifest.json");
+    eventually("the day is archived", || manifest.exists());
+    assert!(venue.log_in(venue.public(Endpoint::OrderEntry), "ALFA01", 0).is_err());
+    venue.operate(&["day-start"]);
+    must_be_in_day(&venue.broker("ALFA01"), "2009-12-30");
+}
+
+#[test]
 fn a_companion_that_cannot_start_keeps_nobody_out_for_long_nor_in_silence() {
     keep_users_deadlines();
     let clock = TestClock::new();
