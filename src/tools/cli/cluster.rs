@@ -95,10 +95,11 @@ enum Command {
         #[command(flatten)]
         node: NodeArgs,
     },
-    /// Let a venue continue that was stopped for longer than its calendar's longest closure.
+    /// Let a venue continue that was stopped for longer than its calendar's longest closure, or
+    /// without a calendar for over 30 days.
     ///
-    /// Such a start waits, because log time never goes back if the clock was wrong. The command
-    /// works on any one host, also without a cluster.
+    /// Log time never goes back if the clock was wrong, so a cluster waits, and a lone node exits
+    /// and must be started again. The command works on any one host.
     ConfirmDate {
         /// Today's date, from another source than this host's clock.
         #[arg(value_name = "YYYY-MM-DD")]

@@ -52,7 +52,8 @@ pub(crate) struct Args {
     /// Only try the backup: run it on loopback, in a temporary directory below TMPDIR or /var/tmp.
     #[arg(long, conflicts_with_all = ["from_log", "release", "hosts", "address", "config", "directory"])]
     drill: bool,
-    /// Today's date, if the log is older than the longest closure of its calendar explains.
+    /// Today's date, if the log is older than its calendar's longest closure, or without a calendar
+    /// than 30 days.
     #[arg(long, value_name = "YYYY-MM-DD", conflicts_with = "release")]
     today: Option<Date>,
     /// Continue with the log of this host, whose node is stopped.
