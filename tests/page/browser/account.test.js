@@ -243,6 +243,22 @@ test('a sign-out is shown and marks the browser until a server has ended the ses
     },
   ));
 
+test('a sign-out behind a proxy without a server keeps the page, which goes on with it', () =>
+  atAccount(
+    async () => {},
+    async (page) => {
+      await sees(page, '#cash-title', 'Account 1001');
+      await page.route('**', (route) => route.fulfill({ status: 502, body: 'Bad Gateway' }));
+      await press(page, 'Sign out');
+      await sees(page, '#cash-title', 'This browser');
+      await sees(page, '#leaving', 'Signing out.');
+      exchange.account = null;
+      await Promise.all([page.waitForEvent('load'), page.unrouteAll()]);
+      await page.waitForFunction(() => document.cookie === '');
+    },
+    { mayWrite: /status of (401|502)/ },
+  ));
+
 test('the failure of a sign-in link is told once', () =>
   visit(`${address}?link=ACCOUNT_SUSPENDED#me`, async (page) => {
     await sees(page, '#link-problem', 'was suspended when you opened it');

@@ -11,7 +11,7 @@ const DESKTOP = { viewport: { width: 1440, height: 900 } };
 const SOON_MS = 60_000;
 
 /** A page may be reading its account when the session ends, and the browser logs each refusal. */
-export const SESSION_ENDS = { mayWrite: /status of 401 .*\/v1\/(orders|account)/ };
+export const SESSION_ENDS = { mayWrite: /status of 401 .*\/v1\/(orders|account|session)/ };
 
 /** Opens a browser before the checks of the file and closes it after them. */
 export function useBrowser() {

@@ -1,7 +1,7 @@
 // Signing in with an API key, and out. The secret signs one request, and is neither sent nor kept.
 
 import { byId, onSubmit, write } from '../dom.js';
-import { codeOf } from '../exchange.js';
+import { REQUEST_TIMEOUT_MS, codeOf, pause } from '../exchange.js';
 import { hex } from '../format.js';
 import { FieldError, onValidSubmit } from '../forms.js';
 import { poll } from '../poll.js';
@@ -41,7 +41,7 @@ export function mountAccess(model, actions) {
   const tabs = new BroadcastChannel('account');
   tabs.onmessage = ({ data }) => {
     if (model.isDemo) return;
-    if (data === null) leave();
+    if (data === null) leave(model);
     else if (model.account && data !== model.account.number) location.reload();
   };
   // The Back button must not bring back a page that was frozen before the sign-out.
@@ -61,7 +61,7 @@ export function mountAccess(model, actions) {
       await continueSignOut();
     }
     tabs.postMessage(null);
-    leave();
+    leave(model);
   });
 
   return {
@@ -171,12 +171,30 @@ async function mayLoseReceipt() {
   return dialog.returnValue === 'clear';
 }
 
-/** Loads the page as for a new visitor. Some browsers keep a form's entries over a reload. */
-function leave() {
+/**
+ * Loads the page as for a new visitor. Some browsers keep a form's entries over a reload.
+ *
+ * @param {Model} model
+ */
+async function leave(model) {
   forget();
   for (const form of document.forms) form.reset();
   history.replaceState(null, '', location.pathname + location.hash);
+  // An error page in its place would neither pursue the sign-out nor say how that stands.
+  while (!(await isPageServed())) {
+    model.signOut();
+    // The session has not ended yet, so only the banner of the sign-out may speak of it.
+    model.signedOut = '';
+    await pause(SIGN_OUT_POLL_MS);
+  }
+  forget();
   location.reload();
+}
+
+async function isPageServed() {
+  const signal = AbortSignal.timeout(REQUEST_TIMEOUT_MS);
+  const response = await fetch(location.pathname, { cache: 'no-store', signal }).catch(() => null);
+  return response?.ok === true;
 }
 
 /**
