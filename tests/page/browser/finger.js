@@ -6,9 +6,9 @@ import { setTimeout as pause } from 'node:timers/promises';
 /** @import { Locator, Page } from 'playwright-core' */
 
 export const PHONE = { viewport: { width: 375, height: 553 }, hasTouch: true, isMobile: true };
-const PAUSE_MS = 250;
+const PAUSE_MS = 400;
 const SETTLED_MS = 800;
-const ATTEMPTS = 240;
+const ATTEMPTS = 150;
 
 /**
  * Presses a control until the page takes one press. A notice can move it at any time, so no pause
@@ -42,8 +42,39 @@ export async function push(control, press = () => control.click()) {
  * @param {() => Promise<unknown>} between waits for the effect of the first touch
  */
 export async function tapTwice(page, point, between) {
+  const tap = await fingerAt(page, point);
+  // Only what the first touch brings about may count as a move.
+  await pause(SETTLED_MS);
+  const first = Date.now();
+  await tap(first);
+  await between();
+  await pause(Math.max(0, first + 500 - Date.now()));
+  await tap(first + 500);
+}
+
+/**
+ * Touches one point four times a second.
+ *
+ * @param {Page} page
+ * @param {{ x: number, y: number }} point
+ * @param {number} count
+ */
+export async function tapQuickly(page, point, count) {
+  const tap = await fingerAt(page, point);
+  await pause(SETTLED_MS);
+  const first = Date.now();
+  for (let made = 0; made < count; made += 1) await tap(first + made * 250);
+}
+
+/**
+ * Returns a function that touches the point with the given time.
+ *
+ * @param {Page} page
+ * @param {{ x: number, y: number }} point
+ */
+async function fingerAt(page, point) {
   const input = await page.context().newCDPSession(page);
-  const tap = async (/** @type {number} */ ms) => {
+  return async (/** @type {number} */ ms) => {
     const timestamp = ms / 1_000;
     await input.send('Input.dispatchTouchEvent', {
       type: 'touchStart',
@@ -52,11 +83,4 @@ export async function tapTwice(page, point, between) {
     });
     await input.send('Input.dispatchTouchEvent', { type: 'touchEnd', touchPoints: [], timestamp });
   };
-  // Only what the first touch brings about may count as a move.
-  await pause(SETTLED_MS);
-  const first = Date.now();
-  await tap(first);
-  await between();
-  await pause(Math.max(0, first + 500 - Date.now()));
-  await tap(first + 500);
 }

@@ -2,7 +2,7 @@
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { PHONE, push, tapTwice } from './finger.js';
+import { PHONE, push, tapQuickly, tapTwice } from './finger.js';
 import { fill, useScenarios } from './scenario.js';
 import { sees } from './visitor.js';
 
@@ -97,4 +97,13 @@ test('a touch cancels nothing when its row has just got another order', () =>
     });
     await sees(page, '#miss', MISS);
     assert.equal(exchange.orders.size, 2);
+  }, PHONE));
+
+test('a long series of quick touches is one press', () =>
+  play(async (page, exchange) => {
+    await open(page, 'trade');
+    const point = shared(await boxOf(page.locator('#send')));
+    await tapQuickly(page, point, 8);
+    await sees(page, '#news', 'Accepted.');
+    assert.equal(exchange.received.length, 1);
   }, PHONE));

@@ -16,6 +16,8 @@ export const REACTION_MS = 600;
 const WATCH_MS = 100;
 /** A smaller shift puts nothing else under a finger. */
 const SHIFT_PX = 4;
+/** Touches that follow each other within this time are one press. A browser counts only three. */
+const REPEAT_MS = 350;
 const MISS_SHOWN_MS = 4_000;
 
 /** Where each control has stood since when. @type {WeakMap<Element, Place & { since: number }>} */
@@ -27,6 +29,8 @@ export function mountPresses() {
   let pressedAt = null;
   /** @type {ReturnType<typeof setTimeout> | undefined} */
   let missTimer;
+  /** @type {{ control: Element | null, aimedAt: number }} */
+  let last = { control: null, aimedAt: -Infinity };
 
   setInterval(watch, WATCH_MS);
   document.addEventListener('visibilitychange', watch);
@@ -51,10 +55,13 @@ export function mountPresses() {
     const control = target.closest('[data-trades]');
     if (control) watch();
     const isMiss = control !== null && (places.get(control)?.since ?? Infinity) > aimedAt;
-    const isRepeat = event.detail > 1 && target.closest('main button, dialog button');
+    const isDouble = event.detail > 1 && target.closest('main button, dialog button');
+    const isAgain = control !== null && control === last.control;
+    const isRepeat = isDouble || (isAgain && aimedAt - last.aimedAt < REPEAT_MS);
+    last = { control, aimedAt };
     if (isMiss || isRepeat) ignore(event);
-    // The first click of a double click may have been taken, and have moved the control.
-    showMiss(isMiss && !isRepeat);
+    // What became of the first press stays on the screen.
+    if (!isRepeat) showMiss(isMiss);
   }
 
   /** @param {boolean} isShown above everything, so that it moves nothing */
