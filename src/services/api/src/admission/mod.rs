@@ -4,6 +4,7 @@
 mod body;
 mod caller;
 mod cookie;
+pub(crate) mod link_page;
 mod plain_http;
 mod scheme;
 mod signature;
@@ -29,7 +30,6 @@ use crate::auth::sessions;
 use crate::network::connections::{Permit, too_many};
 use crate::network::rate_limit::{Payer, Quota};
 use crate::network::relay::{Forwarded, Relay, no_leader};
-use crate::server::link_page;
 use crate::wire::error::ApiError;
 
 /// The sender of a request, as far as it is known before authentication.

@@ -13,14 +13,13 @@ use rialto_runtime::agent::real_time;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-use crate::admission::{Owner, caller, denied};
+use crate::admission::{Owner, caller, denied, link_page};
 use crate::app::App;
 use crate::app::rows;
 use crate::auth::keys::Denial;
 use crate::auth::sessions::{
     Sessions, cookie, is_operators, is_signed_out, set_cookie, unset_signed_out,
 };
-use crate::server::link_page;
 use crate::wire::error::{ApiError, Problem};
 use crate::wire::params::Params;
 

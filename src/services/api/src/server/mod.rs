@@ -1,7 +1,6 @@
 //! The HTTP server: accepts connections, enforces connection limits and timeouts, and passes
 //! requests to the router.
 
-pub(crate) mod link_page;
 pub(crate) mod openapi;
 pub(crate) mod page;
 pub(crate) mod router;
