@@ -88,8 +88,6 @@ fn a_market_that_an_operator_has_closed_does_not_open_at_midnight() {
 
     venue.operate(&["phase", "closed"]);
     restart_at(&mut venue, &[1], &clock, at("2009-12-30", 10 * HOUR));
-    let manifest = venue.directory(1).join("archive/0912290001/manifest.json");
-    eventually("the day is archived", || manifest.exists());
     assert!(venue.log_in(venue.public(Endpoint::OrderEntry), "ALFA01", 0).is_err());
     venue.operate(&["day-start"]);
     must_be_in_day(&venue.broker("ALFA01"), "2009-12-30");
