@@ -34,8 +34,8 @@ pub enum DiskError {
     },
     /// As [`DiskError::Control`], for a lone node that would run there with less durability.
     #[error(
-        "control.directory {} is on a volatile overlay, as in a throwaway container, so a power cut \
-         would lose confirmed orders: choose a directory on a disk, or accept that loss with \
+        "control.directory {} is on a volatile overlay, as in a throwaway container, so a power \
+         cut would lose confirmed orders: choose a directory on a disk, or accept that loss with \
          logs.durability = \"memory\" (for `init`, --durability memory)",
         directory.display()
     )]

@@ -194,9 +194,9 @@ pub enum NodeError {
     Identity(#[source] io::Error),
     /// The clock is further after the end of the log than a usual stop explains.
     #[error(
-        "the log ends on {last}, but this host's clock shows {now}, which is later than a usual stop \
-         explains: the calendar's longest closure, or 30 days without a calendar. Log time never \
-         goes back, so nothing was written: correct the clock or, if it is right, {remedy}"
+        "the log ends on {last}, but this host's clock shows {now}, which is later than a usual \
+         stop explains: the calendar's longest closure, or 30 days without a calendar. Log time \
+         never goes back, so nothing was written: correct the clock or, if it is right, {remedy}"
     )]
     ClockJump {
         /// The date of the last frame, in UTC.

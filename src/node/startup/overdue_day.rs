@@ -35,7 +35,7 @@ pub(crate) struct OverdueDay {
     opened_term: Option<u32>,
 }
 
-/// What the log and the companion say about the last day. Session ids are numbers; 0 = none.
+/// The last trading day, in the log and in the companion's status. Session id 0 means none.
 #[derive(Debug, Default)]
 struct Days {
     session_at_start: u64,

@@ -57,7 +57,8 @@ impl Naive {
 
     /// Whether this is a market order that must not trade at the auction's price.
     fn is_too_far(&self, order: &Order, cross: &str, price: u64) -> bool {
-        let (ticket, listing) = (&order.ticket, order.ticket.listing);
+        let ticket = &order.ticket;
+        let listing = ticket.listing;
         if ticket.price != MARKET {
             return false;
         }

@@ -194,7 +194,8 @@ mod tests {
 
     #[test]
     fn a_number_of_a_day_out_of_range_is_an_error_that_names_its_table() {
-        let (least, most) = (i64::MIN + 1, i64::MAX);
+        let least = i64::MIN + 1;
+        let most = i64::MAX;
         let columns = DayRow::COLUMNS.join(", ");
         let day = |values: String| format!("INSERT INTO days ({columns}) VALUES ({values})");
         for (table, change) in [

@@ -52,7 +52,9 @@ fn written(write: impl FnOnce(&mut Vec<u8>) -> std::io::Result<()>) -> String {
 
 /// Without `--last` the trades are read in another way, which must give the same rows.
 fn must_write_all_as_the_last(log: &EventLog) {
-    let (node, symbol, mut all) = (node(log), named("ACME"), Vec::new());
+    let node = node(log);
+    let symbol = named("ACME");
+    let mut all = Vec::new();
     trades::write_all(&node, symbol, Form::Csv, &mut all).unwrap();
     let last = trades::of_today(&node, symbol, 9).unwrap().trades;
     assert_eq!(all, written(|out| trades::write(&last, 4, Form::Csv, out)).as_bytes());

@@ -62,7 +62,8 @@ impl Reports {
         let mut holdings = Holdings::after(closed.number);
         self.movements_with_store(filter, closed, span, |row, store| {
             let gains = holdings.apply(row, store)?;
-            let (day, time) = (row.integer("day"), Nanos(row.integer("time").cast_unsigned()));
+            let day = row.integer("day");
+            let time = Nanos(row.integer("time").cast_unsigned());
             if day < span.days.0 || !days.is_on_dates(day, time, filter) {
                 return Ok(());
             }

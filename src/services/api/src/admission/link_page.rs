@@ -1,4 +1,4 @@
-//! What a browser sees when it opens a sign-in link. It never gets JSON.
+//! The HTML answers to a browser that opens a sign-in link. It never gets JSON.
 
 use axum::http::header::{ACCEPT, CACHE_CONTROL};
 use axum::http::{HeaderMap, Uri};

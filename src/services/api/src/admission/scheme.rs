@@ -11,7 +11,7 @@ use crate::network::host_allowlist::names_loopback;
 const FORWARDED_FOR: &str = "x-forwarded-for";
 const FORWARDED_PROTO: &str = "x-forwarded-proto";
 
-/// What the client's own connection can carry.
+/// The security of the client's own connection, which decides whether it may carry a session.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Scheme {
     /// Secrets are allowed, and cookies are `Secure`.
@@ -22,7 +22,7 @@ pub(super) enum Scheme {
     PublicHttp,
 }
 
-/// What the server knows of a connection without reading a header.
+/// The facts about a connection that do not depend on any header.
 #[derive(Clone, Copy, Debug)]
 struct Peer {
     has_tls: bool,

@@ -100,7 +100,8 @@ impl Proxy {
 
     /// Whether a `GET` succeeds that a client sends from the address `source`.
     fn serves(&self, source: &str, path: &str, headers: &[(&str, String)]) -> bool {
-        let (ip, port) = (self.address.ip(), self.address.port());
+        let ip = self.address.ip();
+        let port = self.address.port();
         let mut curl = installed("curl", "curl");
         curl.args(["--silent", "--fail", "--insecure", "--noproxy", "*", "--interface", source]);
         curl.args(["--resolve", &format!("{NAME}:{port}:{ip}")]);
@@ -150,7 +151,9 @@ fn a_customer_trades_behind_each_proxy_of_the_manual_and_through_a_change_of_lea
         venue.kill(venue.leader());
         String::new()
     });
-    proxies.iter_mut().for_each(Proxy::await_leader);
+    for proxy in &mut proxies {
+        proxy.await_leader();
+    }
 }
 
 /// The answer to a new sign-in link that is opened with these headers.

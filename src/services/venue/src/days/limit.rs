@@ -208,7 +208,8 @@ mod tests {
     }
 
     fn started(date: &str, zone: &Zone, port: PortId, time: Nanos, version: u32) -> DayLimit {
-        let (mut limit, date) = (DayLimit::default(), date.parse().unwrap());
+        let mut limit = DayLimit::default();
+        let date = date.parse().unwrap();
         let name = OwnPort::Days.names()[0];
         limit.learn_port(&PortDefined { name, port: OWN, ..PortDefined::new_zeroed() });
         let mut event = DayStarted { midnight: zone.midnight(date), ..DayStarted::new_zeroed() };

@@ -46,7 +46,8 @@ fn restart_at(venue: &mut Venue, hosts: &[u32], clock: &TestClock, time: Nanos) 
 
 #[track_caller]
 fn must_be_in_day(broker: &Broker, date: &str) {
-    let (session, date) = (broker.client.session(), date.parse::<Date>().unwrap());
+    let session = broker.client.session();
+    let date = date.parse::<Date>().unwrap();
     assert!((date.session(0)..=date.session(9_999)).contains(&session), "{session} on {date}");
 }
 

@@ -16,7 +16,8 @@ import { forget, stored } from '../storage.js';
 const POLL_MS = 5_000;
 const SIGN_OUT_POLL_MS = 1_000;
 const SIGNING_OUT =
-  'Signing out. The exchange has not yet confirmed that the session has ended. Keep this page open.';
+  'Signing out. The exchange has not yet confirmed that the session has ended. ' +
+  'Keep this page open.';
 const SIGNED_OUT = 'Signed out. The exchange has ended the session.';
 /** Why a sign-in link has failed, in words that stay true. @type {Record<string, string>} */
 const LINKS = {
