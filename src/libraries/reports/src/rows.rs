@@ -3,7 +3,7 @@
 use rialto_event_store::WalkStart;
 use rialto_protocol::types::{
     AccountId, CurrencyId, FirmId, InstrumentId, MatchNumber, Nanos, OrderRef, PortId, Position,
-    Price, Quantity, STORED_NUMBER_LIMIT, UserRefNum,
+    Price, Quantity, STORED_NUMBER_LIMIT, STORED_TIME_LIMIT, UserRefNum,
 };
 
 use crate::cell::{Cell, Cells, Letter, Row, Word, rows};
@@ -462,20 +462,37 @@ rows! {
     }
 }
 
+/// No venue has this many trading days, and some reports count through their numbers.
+const DAYS_LIMIT: u64 = 1 << 20;
+/// A thousand times the events of a billion orders. A walk through more would never end.
+pub(crate) const DATE_EVENTS_MAX: u64 = 1 << 42;
+
+/// Whether a stored number is in the range of prices. A database has no checksums.
+pub(crate) const fn is_price(number: i64) -> bool {
+    number.cast_unsigned() <= Price::MAX.0
+}
+
+/// As [`is_price`], for the shares of an order or a trade.
+pub(crate) fn is_quantity(number: i64) -> bool {
+    u32::try_from(number).is_ok()
+}
+
 impl DayRow {
     /// Whether a log can have such a day, so that the next day and event have numbers too.
     pub(crate) fn is_possible(&self) -> bool {
-        let numbers = [self.day, self.start_sequence, self.end_sequence, self.end_command];
-        numbers.iter().all(|number| *number < STORED_NUMBER_LIMIT)
+        let numbers = [self.start_sequence, self.end_sequence, self.end_command];
+        let times = [self.midnight, self.start_time, self.end_time];
+        self.day < DAYS_LIMIT
+            && numbers.iter().all(|number| *number < STORED_NUMBER_LIMIT)
+            && times.iter().all(|time| *time < STORED_TIME_LIMIT)
+            && self.end_sequence.saturating_sub(self.start_sequence) <= DATE_EVENTS_MAX
     }
 }
 
 impl CoverageRow {
     /// As [`DayRow::is_possible`].
     pub(crate) fn is_possible(&self) -> bool {
-        [self.first_day, self.closed_day]
-            .iter()
-            .all(|day| day.cast_unsigned() < STORED_NUMBER_LIMIT)
+        [self.first_day, self.closed_day].iter().all(|day| day.cast_unsigned() < DAYS_LIMIT)
     }
 }
 

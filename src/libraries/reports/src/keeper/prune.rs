@@ -28,7 +28,12 @@ pub(super) fn finish(store: &mut Store, day: Day) -> Result<(), ReportError> {
 }
 
 fn delete(store: &mut Store, day: Day) -> Result<(), ReportError> {
-    let (number, (first, last)) = (day.number, day.span().events);
+    // The events of an open day have no end, so the rows of all later days would go.
+    if !day.has_ended() {
+        return Err(store.damaged("balances")());
+    }
+    let number = day.number;
+    let (first, last) = day.span().events;
     let mut by_event =
         vec![("order_conditions", "order_number"), ("amended_trades", "match_number")];
     match store {

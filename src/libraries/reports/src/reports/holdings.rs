@@ -88,6 +88,9 @@ impl Holdings {
         let [account, instrument, time, amount, notional, fee] =
             ["account", "instrument", "time", "amount", "notional", "fee"]
                 .map(|it| row.integer(it));
+        if !can_add([amount, notional, fee, row.integer("balance")]) {
+            return Err(store.damaged("share_movements")());
+        }
         self.turn_to(account, store)?;
         let income =
             Gain { bought: time, sold: time, shares: 0, cost: Some(0), proceeds: notional };

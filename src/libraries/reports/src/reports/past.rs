@@ -13,6 +13,7 @@ use crate::ReportError;
 use crate::answer::{Columns, Record, Value};
 use crate::days::Days;
 use crate::question::{Filter, Span, Statement};
+use crate::rows::{is_price, is_quantity};
 use crate::store::{See, Store};
 
 /// A page of an account's past.
@@ -290,12 +291,16 @@ impl Reports {
         for mut values in page {
             let row = own.record(&values);
             let (order, before) = (row.integer("order_number"), row.integer("executed_before"));
+            let own_shares = ["own_quantity", "own_executed"].map(|column| row.integer(column));
+            if !is_quantity(before) || !own_shares.into_iter().all(is_quantity) {
+                return Err(self.database.damaged("orders")());
+            }
             let last = row.integer("last_number");
             let earlier = chains.remove(&row.integer("replaces")).filter(|_| last == order);
             let fills = match earlier.or_else(|| (before == 0).then(Fills::default)) {
                 Some(earlier) if row.integer("own_busts") == 0 => Fills {
                     executed: earlier.executed + row.integer("own_executed"),
-                    value: earlier.value + row.integer("own_value"),
+                    value: earlier.value.saturating_add(row.integer("own_value")),
                     ..earlier
                 },
                 _ => self.fills([last, row.integer("day"), before], span.days)?,
@@ -321,13 +326,18 @@ impl Reports {
         [order, day, before]: [i64; 3],
         days: (i64, i64),
     ) -> Result<Fills, ReportError> {
-        let (mut fills, mut missing) = (Fills::default(), before);
+        let mut fills = Fills::default();
+        let mut missing = before;
+        let damaged = self.database.damaged("executions");
         self.run(&self.database.within(Statement::new(CHAIN, [order, day]), days), &mut |row| {
             let (shares, bust) = (row.integer("quantity"), row.integer("bust"));
+            if !is_quantity(shares) || !is_price(row.integer("price")) {
+                return Err(damaged());
+            }
             missing -= if row.integer("order_number") == order { 0 } else { shares };
             if bust == 0 {
                 fills.executed += shares;
-                fills.value += shares * row.integer("price");
+                fills.value = fills.value.saturating_add(shares * row.integer("price"));
             } else {
                 fills.busts.push((bust, shares));
             }
@@ -349,7 +359,7 @@ impl Reports {
     /// Errors of the database and of `see`.
     pub fn past_trades(&mut self, past: &Past, see: See<'_>) -> Result<Columns, ReportError> {
         let instrument = past.instrument.map_or(0, i64::from);
-        let end = integer(past.events.end.min(self.reached()?.0 + 1));
+        let end = integer(past.events.end.min(self.reached()?.0.saturating_add(1)));
         let span = self.span_of(&Past { order: None, ..past.clone() }, false)?;
         let numbers = span.events.0..end.min(span.events.1);
         let first =

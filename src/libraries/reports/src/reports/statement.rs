@@ -31,6 +31,8 @@ struct Writer<'a, 'b> {
     lines: std::vec::IntoIter<Line>,
     /// The line whose movements are being written, and the balance after the last one.
     current: Option<(Line, i64)>,
+    /// The error for amounts whose sum no balance can hold.
+    overflow: &'a dyn Fn() -> ReportError,
 }
 
 impl Reports {
@@ -90,7 +92,9 @@ impl Reports {
             "symbol",
             "cash_decimals",
         ]);
-        let mut writer = Writer { columns: &columns, see, lines: lines.into_iter(), current: None };
+        let overflow = &self.database.damaged("movements");
+        let lines = lines.into_iter();
+        let mut writer = Writer { columns: &columns, see, lines, current: None, overflow };
         // The reporter may have stored more events since the balances were read.
         parameters.extend([events.0, events.1.min(reached)].map(Value::Integer));
         let text = "SELECT m.day, m.currency, m.instrument, m.time, m.kind, m.amount, \
@@ -154,7 +158,8 @@ impl Writer<'_, '_> {
     /// Completes the current line and begins the next. Returns false after the last one.
     fn next_line(&mut self) -> Result<bool, ReportError> {
         if let Some((line, balance)) = &self.current {
-            let (end_time, received) = (line.end_time, line.closing - balance);
+            let end_time = line.end_time;
+            let received = line.closing.checked_sub(*balance).ok_or_else(self.overflow)?;
             if received != 0 {
                 self.movement(end_time, "fees received", received, (0, ""))?;
             }
@@ -178,7 +183,7 @@ impl Writer<'_, '_> {
         (match_number, symbol): (i64, &str),
     ) -> Result<(), ReportError> {
         let Some((line, balance)) = &mut self.current else { return Ok(()) };
-        *balance += amount;
+        *balance = balance.checked_add(amount).ok_or_else(self.overflow)?;
         let values = [
             line.date.into(),
             line.name.as_str().into(),

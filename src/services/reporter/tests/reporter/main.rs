@@ -8,6 +8,7 @@ mod completeness;
 mod connections;
 mod databases;
 mod following;
+mod forged;
 mod history;
 mod listing_rules;
 mod lived_in;

@@ -33,7 +33,7 @@ impl Close {
     }
 
     pub(super) fn take(&mut self, trade: &Trade, prior: i64) {
-        if self.marks.last().is_none_or(|mark| mark.time + MINUTE_NS <= trade.time) {
+        if self.marks.last().is_none_or(|mark| mark.time <= trade.time - MINUTE_NS) {
             self.marks.push(Mark { time: trade.time, trade: trade.number, prior });
         }
         if trade.is_of_closing_auction || trade.quantity >= self.round_lot {

@@ -8,6 +8,7 @@ use crate::ReportError;
 use crate::answer::{Record, Value};
 use crate::days::{Day, Days};
 use crate::question::{Span, Statement};
+use crate::rows::{DATE_EVENTS_MAX, is_price};
 use crate::store::Store;
 
 pub(super) const TRADES: &str = "SELECT match_number, day, time, instrument, price, quantity,
@@ -72,6 +73,9 @@ impl DateSums {
         ))?;
         let [last, stored] = ends[..] else { return Ok(()) };
         let next = self.span.events.1 + 1;
+        if last.saturating_sub(next) > DATE_EVENTS_MAX.cast_signed() {
+            return Err(store.damaged("log_position")());
+        }
         // A bust or a correction changes all later sums of its instrument.
         for [instrument] in self.rows(store, AMENDED, (next, stored))? {
             self.tapes.remove(&instrument);
@@ -109,10 +113,11 @@ impl DateSums {
     ) -> Result<(), ReportError> {
         let only = instrument.map_or_default(|it| format!("AND instrument = {it}"));
         let statement = Statement::new(format!("{TRADES} {only} ORDER BY 1"), [first, last]);
+        let damaged = store.damaged("trades");
         let see = &mut |row: &Record<'_>| {
             let [number, day, time, instrument, price, quantity, side, closes, parties @ ..] =
                 integers::<12>(row);
-            take(Trade {
+            let trade = Trade {
                 number,
                 day,
                 time,
@@ -122,7 +127,11 @@ impl DateSums {
                 aggressor: [Side::Buy, Side::Sell].into_iter().find(|it| *it as i64 == side),
                 is_of_closing_auction: closes == 1,
                 parties: [0, 2].map(|at| Party { account: parties[at], firm: parties[at + 1] }),
-            });
+            };
+            if !trade.is_possible() {
+                return Err(damaged());
+            }
+            take(trade);
             Ok(())
         };
         store.ask(&store.within(statement, self.span.days), see).map(drop)
@@ -169,6 +178,9 @@ impl DateSums {
             firsts.values().map(|trade| trade.number.to_string()).collect::<Vec<_>>().join(", ")
         );
         for [instrument, round_lot, price] in self.rows(store, &text, events)? {
+            if !is_price(price) {
+                return Err(store.damaged("day_prices")());
+            }
             let price = if price == 0 { firsts[&instrument].price } else { price };
             self.tapes.insert(instrument, Tape::new(price, round_lot));
         }

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use super::closes::Close;
 use super::moves::Moves;
 use crate::answer::Value;
+use crate::rows::{is_price, is_quantity};
 
 pub(super) const MINUTE_NS: i64 = 60_000_000_000;
 
@@ -41,6 +42,13 @@ pub(super) struct Trade {
     pub(super) is_of_closing_auction: bool,
     /// By [`Side`].
     pub(super) parties: [Party; 2],
+}
+
+impl Trade {
+    /// Whether the engine can have made it, so that sums over a date cannot overflow.
+    pub(super) fn is_possible(&self) -> bool {
+        is_price(self.price) && is_quantity(self.quantity) && self.quantity > 0 && self.time >= 0
+    }
 }
 
 /// A row of a report.
