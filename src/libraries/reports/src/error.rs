@@ -230,7 +230,11 @@ pub enum ReportError {
         from: Date,
     },
     /// The archive lacks a day.
-    #[error("{}: lacks {what}; name the directory with the copies of all days", path.display())]
+    #[error(
+        "{}: lacks {what}; name the directory with the copies of all days, or try again in a \
+         moment if that day has just ended",
+        path.display()
+    )]
     NotArchived {
         /// The archive.
         path: PathBuf,
