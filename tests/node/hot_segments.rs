@@ -59,11 +59,13 @@ fn losing_the_hot_segments_of_a_killed_node_counts_as_a_power_cut() {
         node.kill9();
         let session = control_of(&node).session;
         remove_hot_segments(&node.site.disk);
-        for question in [["book", "ACME"], ["market", "export"]] {
+        for question in [["book", "ACME"], ["market", "export"], ["market", "show"]] {
             let mut command = rialto();
             command.args(question).arg("--config").arg(node.site.config());
             must_say(&fails(&mut command), &["may lack its last frames", "start the node"]);
         }
+        let (_, dump) = run(rialto().args(["log", "dump"]).arg(node.site.logs.join("commands")));
+        must_say(&dump, &["warning: the log in", "may lack its last frames"]);
 
         node.start_again();
         if logs == Logs::OnDisk {

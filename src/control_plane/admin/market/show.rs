@@ -34,8 +34,9 @@ pub(super) struct Args {
 
 pub(super) fn show(args: &Args) -> Result<(), AdminError> {
     let config = super::operator::load_to_read(args.config.as_deref())?;
-    let engine = current_state(&config)?;
     let mut commands = Reader::open(&config.logs().commands())?;
+    commands.check_has_its_end()?;
+    let engine = current_state(&config)?;
     if commands.writer()? != WriterState::Lives {
         eprintln!("no node runs on this host: this is the last state in its log");
     }

@@ -28,6 +28,10 @@ impl Walk {
     /// if given.
     pub(super) fn open(directory: &Path, what: Option<&'static str>) -> Result<Self, CliError> {
         let reader = open(directory)?;
+        // These commands also serve to examine a damaged host, so they read what there is.
+        if let Err(lacks_end) = reader.check_has_its_end() {
+            eprintln!("warning: {lacks_end}");
+        }
         let (path, end) = (directory.to_owned(), reader.committed());
         Ok(Self {
             path,
