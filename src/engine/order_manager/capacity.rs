@@ -81,6 +81,10 @@ const FIRMS_BY_DEFAULT: u32 = 8;
 /// Room for the venue's own ports, which do not count against the capacity.
 const OWN_PORTS_MAX: u32 = 16;
 
+/// The most that a node's configuration can ask for.
+const ACCOUNTS_MAX: u32 = 1 << 24;
+const BALANCES_MAX: u32 = 1 << 30;
+
 impl Capacity {
     /// The most ports, with the venue's own.
     pub(crate) fn all_ports(&self) -> u32 {
@@ -100,6 +104,16 @@ impl Capacity {
     /// The most resting orders. It keeps the events of all orders for one port well below the
     /// largest sequence of the port's stream.
     pub const ORDERS_MAX: u32 = 1 << 28;
+
+    /// Whether a venue can have this capacity. Stored ones are checked before their memory is
+    /// reserved.
+    pub(crate) fn is_possible(&self) -> bool {
+        (1..=Self::ORDERS_MAX).contains(&self.orders)
+            && (1..=Self::PORTS_MAX).contains(&self.ports)
+            && (1..=ACCOUNTS_MAX).contains(&self.accounts)
+            && (1..=BALANCES_MAX).contains(&self.balances)
+            && self.instruments > 0
+    }
 
     /// Orders that one command carries into a new day.
     pub const CARRIED_MAX: usize = 4_096;

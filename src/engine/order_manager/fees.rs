@@ -64,7 +64,7 @@ impl Fees {
     }
 
     pub(super) fn is_sound(&self) -> bool {
-        self.rates.are_sound()
+        self.rates.are_sound() && (self.account != 0 || self.rates == Rates::default())
     }
 
     /// The fee rates of a firm's orders in an instrument.
@@ -86,6 +86,10 @@ impl FeeMeter {
     /// Whether the values are in range. Snapshots are checked with it.
     pub(crate) fn is_sound(self) -> bool {
         (-RATE_MAX..=RATE_MAX).contains(&self.rate) && i64::from(self.remainder) < MILLION
+    }
+
+    pub(super) const fn is_free(self) -> bool {
+        self.rate == 0
     }
 
     /// The fee of a fill; negative for a rebate.

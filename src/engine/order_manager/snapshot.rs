@@ -308,7 +308,9 @@ impl OrderManager {
         let counted = if order.side.is_buy() { worth == at_limit } else { worth >= at_limit };
         consistent(counted && worth <= Price::MAX, "an order counted at a wrong price")?;
         let value = notional(worth, open, instrument.scale);
-        let sound = order.fee.is_sound() && order.executed.0.checked_add(open.0).is_some();
+        let has_payee = self.fees.account() != 0 || order.fee.is_free();
+        let sound =
+            order.fee.is_sound() && has_payee && order.executed.0.checked_add(open.0).is_some();
         consistent(sound, "an order out of range")?;
         let (balance, amount) = if order.side.is_buy() {
             let with_fee = value.and_then(|value| value.checked_add(order.fee.hold(value)));
@@ -466,6 +468,9 @@ impl OrderManager {
                 self.wallet.find(account, cash).is_some()
             });
         consistent(opened && fees.is_sound(), "an invalid fee account or rate")?;
+        let has_own_rates = self.firms.rows().iter().any(|firm| firm.rates.is_some())
+            || self.instruments.rows().iter().any(|instrument| instrument.rates.is_some());
+        consistent(account != 0 || !has_own_rates, "fees without an account")?;
         self.fees = fees;
         self.open_fee_balances();
         Ok(())

@@ -30,6 +30,7 @@
 //! - Since format 11: the instruments that reopen by auction, the account of a replay, and the
 //!   earlier trades that busts have named.
 //! - Since format 13: the decimals of the feed, and the numbers that carried orders have taken.
+//! - Since format 14: the new listings, and the instruments that keep their phase.
 //! - Events: the end of the event log; number and position of the last event of each port's and
 //!   firm's stream; the number of the feed's last message.
 //! - Timers: calendar, phases, grace periods of ports.
@@ -205,6 +206,7 @@ impl Engine {
         check_venue(&mut input, &self.sizing.founded.limits(segment_bytes))?;
         let raised: Option<Capacity> = if input.format() >= 10 { input.take()? } else { None };
         if let Some(raised) = raised.filter(|raised| *raised != self.capacity()) {
+            consistent(raised.is_possible(), "a limit of the venue is out of range")?;
             let raised = raised.limits(segment_bytes);
             consistent(raises(&raised, &self.limits), "the capacity was lowered")?;
             *self = self.sized_for(&raised);
@@ -363,10 +365,7 @@ fn read_venue(input: &mut SnapshotReader<'_>) -> Result<(Capacity, u64), Snapsho
     input.set_format(format);
     let (capacity, segment_bytes): (Capacity, u64) = input.take()?;
     // Once the log lacks its first command, an engine is made for these limits.
-    let is_possible = (1..=Capacity::ORDERS_MAX).contains(&capacity.orders)
-        && (1..=Capacity::PORTS_MAX).contains(&capacity.ports)
-        && ![capacity.balances, capacity.accounts, capacity.instruments.into()].contains(&0)
-        && FrameChain::empty(segment_bytes).is_possible();
+    let is_possible = capacity.is_possible() && FrameChain::empty(segment_bytes).is_possible();
     consistent(is_possible, "a limit of the venue is out of range")?;
     Ok((capacity, segment_bytes))
 }

@@ -22,6 +22,8 @@ mod fast_path;
 #[cfg(test)]
 mod feed;
 #[cfg(test)]
+mod forged;
+#[cfg(test)]
 mod fuzz;
 #[cfg(test)]
 mod golden;

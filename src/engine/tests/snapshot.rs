@@ -298,6 +298,8 @@ fn snapshot_with_limits_that_no_venue_can_have_is_refused() {
     for number in [0, u32::MAX] {
         assert!(read(Capacity { orders: number, ..SMALL }, SEGMENT_BYTES).is_err());
         assert!(read(Capacity { ports: number, ..SMALL }, SEGMENT_BYTES).is_err());
+        assert!(read(Capacity { accounts: number, ..SMALL }, SEGMENT_BYTES).is_err());
+        assert!(read(Capacity { balances: number, ..SMALL }, SEGMENT_BYTES).is_err());
     }
 }
 

@@ -8,7 +8,9 @@ use rialto_protocol::types::{
 };
 
 use super::super::OrderManager;
-use super::{LimitSet, Limits, SUBJECTS_MAX, Subject, limit_max, scope_takes, short, tightest};
+use super::{
+    LimitSet, Limits, SUBJECTS_MAX, Subject, is_amount, limit_max, scope_takes, short, tightest,
+};
 
 impl Limits {
     pub(in crate::order_manager) fn write(&self, out: &mut SnapshotWriter<'_>) {
@@ -56,7 +58,13 @@ impl OrderManager {
     /// Whether every limit's subject exists.
     pub(in crate::order_manager) fn check_subjects(&self) -> Result<(), SnapshotError> {
         let exist = self.limits.sets.iter().all(|set| self.has_subject(set.subject));
-        consistent(exist, "a limit for a subject that does not exist")
+        consistent(exist, "a limit for a subject that does not exist")?;
+        let lacks_currency = |set: &LimitSet| {
+            let keys = set.values.iter().zip(0..).filter(|(value, _)| **value != 0);
+            let mut keys = keys.filter_map(|(_, key)| RiskKey::from_byte(key));
+            set.subject.what == 0 && keys.any(is_amount)
+        };
+        consistent(!self.limits.sets.iter().any(lacks_currency), "an amount without a currency")
     }
 
     pub(in crate::order_manager) fn has_subject(
