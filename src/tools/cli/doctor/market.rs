@@ -4,12 +4,12 @@
 use std::path::Path;
 
 use rialto_admin::market::{FRACTIONS_REMEDY, waiting_actions};
-use rialto_config::Config;
 use rialto_config::market::{Defined, Market, Outline};
 use rialto_config::venue::Program;
+use rialto_config::{AccessRules, Config};
 use rialto_control_plane::market::{api_port, base, calendar};
 use rialto_node::checks::{Finding, Level, Question};
-use rialto_protocol::types::{FirmCode, SelfMatchKey};
+use rialto_protocol::types::{FirmCode, PortName, SelfMatchKey};
 
 /// Tables and actions that are named.
 const NAMED_MAX: usize = 5;
@@ -95,11 +95,15 @@ fn api_firm(config: &Config, defined: &Defined) -> Option<Finding> {
         text,
         remedy: Some(remedy),
     };
-    let others: Vec<_> = defined.ports_of(code).filter(|other| *other != port).collect();
+    let locked = locked_ports(config);
+    // The access file does not apply to an operator's port.
+    let can_log_in = |other: &PortName| defined.is_admin_port(*other) || !locked.contains(other);
+    let others: Vec<_> =
+        defined.ports_of(code).filter(|other| *other != port).filter(can_log_in).collect();
     if !others.is_empty() {
         return Some(warning(
             format!("other ports of {code} reach the API's customers: {}", some(&others)),
-            "follow \"Moving the API to its own firm\" in docs/reference/companions.md",
+            "follow \"Giving the API its own firm\" in docs/reference/companions.md",
         ));
     }
     (firm.self_match_key == SelfMatchKey::None.byte()).then(|| {
@@ -108,6 +112,18 @@ fn api_firm(config: &Config, defined: &Defined) -> Option<Finding> {
             "give the firm self_match = \"account\", and apply the market file between two days",
         )
     })
+}
+
+/// The ports that the access file gives no network, and to which the FIX gateway does not log in.
+fn locked_ports(config: &Config) -> Vec<PortName> {
+    let file = config.service().and_then(|service| service.order_entry.access_file.as_ref());
+    let Some(Ok(rules)) = file.map(|path| AccessRules::load(path)) else { return Vec::new() };
+    let has_fix_session = |port: &PortName| {
+        let mut sessions = config.venue().into_iter().flat_map(|venue| &venue.fix.sessions);
+        sessions.any(|session| session.port.eq_ignore_ascii_case(&port.text()))
+    };
+    let without_networks = rules.ports.into_iter().filter(|(_, networks)| networks.is_empty());
+    without_networks.map(|(port, _)| port).filter(|port| !has_fix_session(port)).collect()
 }
 
 pub(super) fn some(items: &[impl ToString]) -> String {

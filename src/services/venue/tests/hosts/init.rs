@@ -165,7 +165,14 @@ fn init_writes_short_files_keeps_secrets_private_and_says_what_comes_next() {
 fn the_doctor_warns_only_if_the_api_shares_its_firm() {
     let plan = VenuePlan::new(1).only(&[Program::Api]);
     let shared = Venue::start(&plan);
-    must_say(&shared.run(1, &["doctor"]).1, &["customers: ALFA01", "Moving the API"]);
+    must_say(&shared.run(1, &["doctor"]).1, &["customers: ALFA01", "Giving the API"]);
+    fs::write(shared.path("access/access.toml"), "ports.ALFA01 = []\n").unwrap();
+    must_say(&shared.run(1, &["doctor"]).1, &["customers: ALFA01"]);
+    shared.configure(1, "fix.session = []");
+    must_say(&shared.run(1, &["doctor"]).1, &["can trade with itself"]);
+    let order_entry = shared.public(Endpoint::OrderEntry);
+    eventually("the port is locked", || shared.log_in(order_entry, "ALFA01", 0).is_err());
+
     let own = Venue::start(&plan.init_arguments(&["--api-firm", "RETL"]));
     let (_, said) = own.run(1, &["doctor"]);
     assert!(said.contains("this node serves") && !said.contains("customer"), "{said}");
