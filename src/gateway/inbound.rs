@@ -281,7 +281,7 @@ fn is_sound(command: &Command<'_>) -> bool {
     match command {
         // The first reserved bytes hold the name of a time zone.
         Command::DayStart(c) => zero(&c.reserved[TimeZone::NAME_BYTES..]),
-        Command::DayEnd(c) => zero(&c.for_break(false).reserved),
+        Command::DayEnd(c) => zero(&c.for_break(false).keeping_phases(false).reserved),
         Command::CurrencyDefine(c) => zero(&c.reserved),
         Command::FirmDefine(c) => zero(&c.reserved) && zero(&c.reserved2),
         Command::PortDefine(c) => zero(&c.reserved) && zero(&c.reserved2),

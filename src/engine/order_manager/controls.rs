@@ -23,6 +23,9 @@ pub(crate) struct Controls {
     /// Whether the next session must not begin with continuous trading.
     #[serde(skip)]
     pub(crate) reopens: bool,
+    /// Whether the next session begins in the phase in which the last one has ended.
+    #[serde(skip)]
+    pub(crate) keeps_phase: bool,
     /// Whether it was listed under version 9 or later, and has not traded yet.
     #[serde(skip)]
     pub(crate) is_new_listing: bool,
@@ -64,6 +67,7 @@ impl Controls {
             prints: Prints::after(last_price),
             conditional: 0,
             reopens: false,
+            keeps_phase: false,
             is_new_listing: false,
             highest_price: unbounded(),
             auction_due: Nanos::ZERO,
@@ -155,6 +159,7 @@ impl OrderManager {
             }
             if out.format() >= 14 {
                 out.put(&row.controls.is_new_listing);
+                out.put(&row.controls.keeps_phase);
             }
         }
     }
@@ -167,6 +172,7 @@ impl OrderManager {
             (row.controls, row.day.limits) = input.take()?;
             row.controls.reopens = input.format() >= 11 && input.take()?;
             row.controls.is_new_listing = input.format() >= 14 && input.take()?;
+            row.controls.keeps_phase = input.format() >= 14 && input.take()?;
             let Controls { prints, anchor, safeguards, .. } = row.controls;
             let is_price = |price| price <= Price::MAX && row.ticks().allows(price);
             let has_limits = row.day.limits.is_none_or(|it| is_price(it.0) && is_price(it.1));

@@ -1,7 +1,8 @@
 //! Trading phases: what moves an instrument from one phase to the next, and what follows from that.
 //!
 //! - The start of the day moves an instrument to the calendar's current phase, or to continuous
-//!   trading if no calendar applies. A halted instrument stays halted.
+//!   trading if no calendar applies. A halted instrument stays halted. After a day that has ended
+//!   with its date, an instrument also keeps every other phase that only an operator ends.
 //! - The calendar moves it from pre-open to the opening auction, from both to continuous trading,
 //!   from any phase to the closing auction, and from any phase to closed. Halted and closed
 //!   instruments stay as they are.
@@ -207,10 +208,15 @@ impl Engine {
 
     /// Puts an instrument into the current phase of its schedule.
     pub(crate) fn start_instrument(&mut self, id: InstrumentId) {
-        let scheduled = self.scheduled(id).unwrap_or(Phase::Continuous);
+        let scheduled = self.scheduled(id);
         let row = self.manager.instruments.get_mut(id.0.into()).expect("numbers are dense");
-        let phase = if row.retired { Phase::Closed } else { scheduled };
+        let before = row.trading.phase;
+        let phase =
+            if row.retired { Phase::Closed } else { scheduled.unwrap_or(Phase::Continuous) };
         row.start_day(phase, self.manager.rules);
+        if std::mem::take(&mut row.controls.keeps_phase) && scheduled.is_none() && !row.retired {
+            row.trading.phase = before;
+        }
         if std::mem::take(&mut row.controls.reopens) && row.trading.phase == Phase::Continuous {
             row.trading.phase = Phase::ReopeningAuction;
             let end = self.now.after(Nanos::from_millis(row.trading.auction_ms.into()));
@@ -226,6 +232,9 @@ impl Engine {
     pub(crate) fn end_phases(&mut self, end: &DayEnd, out: &mut dyn EventSink) {
         for id in self.instrument_ids() {
             self.hurry_close(id, out);
+            if end.keeps_phases() && self.manager.rules.days_end_at_midnight() {
+                self.instrument_mut(id).controls.keeps_phase = self.waits_for_operator(id);
+            }
             if self.manager.rules.prices_follow_busts() {
                 let row = self.instrument_mut(id);
                 row.trade_at(row.controls.prints.close());
@@ -240,6 +249,14 @@ impl Engine {
             self.phases.timers.disarm(u32::try_from(slot).expect("a few"));
         }
         self.emit_end_of_market(out);
+    }
+
+    /// Whether an operator has stopped continuous trading by other means than a halt, and neither a
+    /// schedule nor a timer would resume it.
+    fn waits_for_operator(&self, id: InstrumentId) -> bool {
+        !matches!(self.trading_of(id).phase, Phase::Continuous | Phase::Halted)
+            && self.scheduled(id).is_none()
+            && !self.phases.timers.is_armed(indication(id) + 1)
     }
 
     /// Tells the feed that trading begins, once a day.

@@ -294,10 +294,10 @@ impl<'a> Speaker<'a> {
                     ..FromZeros::new_zeroed()
                 })
             }
-            ["day", how @ ("end" | "break")] => {
+            ["day", how @ ("end" | "break" | "midnight")] => {
                 let (header, request) = (self.header::<DayEnd>(), self.request);
                 let end = DayEnd { header, request, ..FromZeros::new_zeroed() };
-                self.world.apply(&end.for_break(how == "break"))
+                self.world.apply(&end.for_break(how == "break").keeping_phases(how == "midnight"))
             }
             _ => {
                 let header = self.header::<Halt>();

@@ -200,6 +200,9 @@ reserved! {
         /// Whether the calendar has another session on this date.
         #[doc(hidden)]
         0..1 pub is_break, #[doc(hidden)] pub for_break: bool;
+        /// Whether the next day begins by itself, and so must not undo an operator's phases.
+        #[doc(hidden)]
+        1..2 pub keeps_phases, #[doc(hidden)] pub keeping_phases: bool;
     }
     SetPhase | Resume => {
         #[doc(hidden)]

@@ -469,6 +469,7 @@ impl Rules {
                 self.halts_have_causes()
             }
             Command::PortUp(c) if c.keeps_orders() => self.logins_can_keep_orders(),
+            Command::DayEnd(c) if c.keeps_phases() => self.days_end_at_midnight(),
             Command::DayEnd(c) if c.is_break() => self.sessions_continue(),
             Command::PriceBand(c) if c.safeguards() != Safeguards::NONE => self.has_safeguards(),
             Command::InstrumentDefine(c) if c.rules() != no_rules => self.has_listing_rules(),

@@ -188,6 +188,12 @@ impl Clerk {
             .map(drop)
     }
 
+    /// Ends a day after which the next begins at once, in the phases that operators have set.
+    pub fn end_day_keeping_phases(&mut self) -> Result<(), AdminError> {
+        let end = day::end_command().keeping_phases(true);
+        self.requests.ask(&mut self.session, end.lines()).map(drop)
+    }
+
     /// Starts a day of `date` at the log time `now`, and returns its session id. `due` is the
     /// calendar's start of the first day of that date that the log lacks.
     ///

@@ -5,8 +5,8 @@
 use std::collections::BTreeSet;
 
 use rialto_config::Zone;
-use rialto_protocol::types::event::{DayEnded, DayStarted, PortDefined, TradingAction};
-use rialto_protocol::types::{Date, Nanos, OwnPort, Phase, PortId, Rules, Symbol};
+use rialto_protocol::types::event::{DayEnded, DayStarted, PortDefined};
+use rialto_protocol::types::{Date, Nanos, OwnPort, PortId, Rules};
 
 use super::step::Step;
 
@@ -40,10 +40,6 @@ struct Day {
     limited_since: Option<Nanos>,
     /// Since when they end it at midnight.
     one_date_since: Option<Nanos>,
-    /// The instruments that are not closed.
-    open: BTreeSet<Symbol>,
-    /// Whether an instrument was closed after it had been open.
-    has_closed_any: bool,
     end: Option<End>,
 }
 
@@ -75,8 +71,6 @@ impl DayLimit {
             last_close: Nanos::ZERO,
             limited_since: None,
             one_date_since: None,
-            open: BTreeSet::new(),
-            has_closed_any: false,
             end: None,
         });
     }
@@ -95,15 +89,6 @@ impl DayLimit {
     pub(super) fn learn_close(&mut self, close: Nanos, time: Nanos) {
         if let Some(day) = self.starting_at(time) {
             day.last_close = day.last_close.max(close);
-        }
-    }
-
-    pub(super) fn learn_phase(&mut self, action: &TradingAction) {
-        let Some(day) = &mut self.day else { return };
-        if Phase::from_byte(action.phase) == Some(Phase::Closed) {
-            day.has_closed_any |= day.open.remove(&action.symbol);
-        } else {
-            day.open.insert(action.symbol);
         }
     }
 
@@ -126,8 +111,7 @@ impl DayLimit {
     }
 
     /// The step that the limit asks for. A calendar starts the next day itself, and a day that an
-    /// operator has ended or closed stays ended. `zone` and `has_schedules` are those of the next
-    /// day.
+    /// operator has ended stays ended. `zone` and `has_schedules` are those of the next day.
     pub(super) fn next(
         &self,
         zone: &Zone,
@@ -137,7 +121,7 @@ impl DayLimit {
         let day = self.day.as_ref()?;
         let limit = if has_calendar { day.third_midnight() } else { self.end_of(day) }?;
         let Some(end) = day.end else { return Some(Step::End(limit)) };
-        if has_calendar || !end.is_of_limit || end.time < limit || day.was_closed_by_hand() {
+        if has_calendar || !end.is_of_limit || end.time < limit {
             return None;
         }
         // When the clocks go back, the times of a schedule count from an hour after midnight, and
@@ -171,16 +155,6 @@ impl DayLimit {
 }
 
 impl Day {
-    /// Whether all instruments were closed, and by no schedule. The next day would open them at
-    /// midnight, with nobody there.
-    fn was_closed_by_hand(&self) -> bool {
-        let has_schedule = self.last_close != Nanos::ZERO;
-        self.one_date_since.is_some()
-            && !has_schedule
-            && self.has_closed_any
-            && self.open.is_empty()
-    }
-
     /// `None` if the day began under rules that do not limit it.
     fn third_midnight(&self) -> Option<Nanos> {
         let date = self.zone.date_of(self.midnight.after(TO_FOURTH_NOON));

@@ -181,10 +181,7 @@ impl Projection for Market {
                     self.failure = Some("this program does not know the market's time zone".into());
                 }
             },
-            Event::TradingAction(action) => {
-                self.halt.learn(action, time);
-                self.limit.learn_phase(action);
-            }
+            Event::TradingAction(action) => self.halt.learn(action, time),
             Event::VersionActivated(active) => {
                 self.rules = Rules::of(active.version);
                 self.limit.learn_rules(self.rules, time);
@@ -282,16 +279,18 @@ impl Market {
                 clerk.end_break(self.rules)?;
                 info!("the calendar has ended the break");
             }
-            Step::End(_) => {
-                let mut days =
-                    self.calendar.iter().flat_map(|it| it.days_of(last.date, &self.zone));
-                let is_break = days.any(|day| day.end > now);
+            Step::End(_) if let Some(calendar) = &self.calendar => {
+                let is_break = calendar.days_of(last.date, &self.zone).any(|day| day.end > now);
                 clerk.end_day(is_break && self.rules.sessions_continue())?;
-                if self.calendar.is_some() {
-                    info!(session = %last.session, "the calendar has ended the day");
+                info!(session = %last.session, "the calendar has ended the day");
+            }
+            Step::End(_) => {
+                if self.rules.days_end_at_midnight() {
+                    clerk.end_day_keeping_phases()?;
                 } else {
-                    info!(session = %last.session, "the day has ended with its date");
+                    clerk.end_day(false)?;
                 }
+                info!(session = %last.session, "the day has ended with its date");
             }
             Step::StartAfterLimit(due) => {
                 let session = clerk.start_day(self.zone.today(now), &self.zone, due, now)?;

@@ -8,8 +8,8 @@ use rialto_config::venue::{Endpoint, Program};
 use rialto_protocol::types::{Date, Nanos};
 use rialto_runtime::agent::real_time;
 use rialto_site::{
-    Broker, SMALL_MARKET, Venue, VenuePlan, eventually, keep_users_deadlines, rialto, signal,
-    succeeds, wait_for,
+    Broker, SMALL_MARKET, Venue, VenuePlan, eventually, keep_users_deadlines, must_say, rialto,
+    signal, succeeds, wait_for,
 };
 
 use crate::clock::TestClock;
@@ -79,19 +79,23 @@ fn after_a_stop_over_midnight_the_first_login_is_in_the_new_day() {
 }
 
 #[test]
-fn a_market_that_an_operator_has_closed_does_not_open_at_midnight() {
+fn an_instrument_that_an_operator_has_closed_does_not_open_at_midnight() {
     let clock = TestClock::new();
     let mut venue = start(VenuePlan::new(1).only(&[Program::Days]), &clock);
-    venue.operate(&["phase", "closed"]);
+    let state = |venue: &Venue| venue.run(1, &["book", "ACME"]).1;
+    venue.operate(&["phase", "closed", "--symbol", "ACME"]);
+    for date in ["2009-12-29", "2009-12-30"] {
+        restart_at(&mut venue, &[1], &clock, at(date, 10 * HOUR));
+        must_be_in_day(&venue.broker("ALFA01"), date);
+        must_say(&state(&venue), &["closed"]);
+    }
     venue.operate(&["phase", "continuous", "--symbol", "ACME"]);
-    restart_at(&mut venue, &[1], &clock, at("2009-12-29", 10 * HOUR));
-    must_be_in_day(&venue.broker("ALFA01"), "2009-12-29");
+    venue.broker("ALFA01").bids(100, "ACME", "25.00");
 
     venue.operate(&["phase", "closed"]);
-    restart_at(&mut venue, &[1], &clock, at("2009-12-30", 10 * HOUR));
-    assert!(venue.log_in(venue.public(Endpoint::OrderEntry), "ALFA01", 0).is_err());
+    venue.operate(&["day-end"]);
     venue.operate(&["day-start"]);
-    must_be_in_day(&venue.broker("ALFA01"), "2009-12-30");
+    venue.broker("ALFA01").bids(100, "ACME", "25.00");
 }
 
 #[test]
