@@ -15,14 +15,26 @@ run() {
     "${@:2}" >"$dir/output.txt" 2>&1 </dev/null || { tail -n 20 "$dir/output.txt" >&2 && exit 1; }
 }
 
+# shellcheck disable=SC2046 # The flags are several words.
+drivers=$(cc $(pkg-config --cflags libdpdk) -E -P - <<<RTE_EAL_PMD_PATH | tail -n 1 | tr -d '"')
+
+# has_driver BACKEND: Red Hat's DPDK, for one, lacks net_memif and net_af_packet.
+has_driver() {
+    local driver=net_${1/dpdk/af_packet}
+    [[ $1 == kernel ]] || compgen -G "$drivers/librte_$driver.so*" >/dev/null ||
+        { echo "training: skips a run, because this DPDK has no driver $driver" >&2 && return 1; }
+}
+
 # lone BACKEND RATE OPTION...
 lone() {
+    has_driver "$1" || return 0
     run "a lone node, $1, $2 orders a second ${*:3}" "$rialto" demo --backend "$1" --rate "$2" \
         --duration 4 --brokers 5 --symbols 37 --seed 60221 --dir "$dir/demo" "${@:3}"
 }
 
 # cluster BACKEND TRANSPORT RATE DURABILITY: the rate is that of each of three brokers.
 cluster() {
+    has_driver "$1" || return 0
     run "a cluster, $1, $2, $(($3 * 3)) orders a second, $4" "$rialto" cluster drill --backend "$1" \
         --cluster-backend "$1" --transport "$2" --brokers 3 --rate "$3" --election-ms auto \
         --kills 0 --pauses 4 --partitions 0 --unplugs 0 --durability "$4" --dir "$dir/cluster"

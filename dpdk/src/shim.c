@@ -21,8 +21,11 @@
 #include <rte_mbuf.h>
 #include <rte_mbuf_dyn.h>
 #include <rte_mempool.h>
-#include <rte_timer.h>
 #include <rte_version.h>
+/* The library is optional, and a distribution without a driver that needs it may leave it out. */
+#ifdef RTE_LIB_TIMER
+#include <rte_timer.h>
+#endif
 
 #include "shim.h"
 
@@ -146,6 +149,11 @@ const char *rialto_strerror(int error)
 const char *rialto_version(void)
 {
 	return rte_version();
+}
+
+const char *rialto_driver_directory(void)
+{
+	return RTE_EAL_PMD_PATH;
 }
 
 int rialto_port_node(uint16_t port)
@@ -452,11 +460,17 @@ int rialto_port_flow_control(uint16_t port, int is_on)
 
 void rialto_port_count_queues(uint16_t port, uint16_t queues)
 {
+#if RTE_VERSION < RTE_VERSION_NUM(26, 11, 0, 0)
 	/* Without this mapping, ixgbe counts the frames of all queues as those of the first. */
 	for (uint16_t queue = 1; queue < queues; queue++) {
 		rte_eth_dev_set_rx_queue_stats_mapping(port, queue, (uint8_t)queue);
 		rte_eth_dev_set_tx_queue_stats_mapping(port, queue, (uint8_t)queue);
 	}
+#else
+	/* DPDK 26.11 has removed the mapping. */
+	(void)port;
+	(void)queues;
+#endif
 }
 
 int rialto_port_clock(uint16_t port, uint64_t *ticks)
@@ -538,10 +552,12 @@ int rialto_port_link(uint16_t port, int asks_kernel, uint32_t *mbps)
 	struct ifreq request;
 	int result = rte_eth_link_get_nowait(port, &link);
 
+#ifdef RTE_LIB_TIMER
 	/* ENA's watchdog, which asks for a reset, is a timer of the lcore that started the port.
 	 * Without such a driver the timer library is not set up, and the call does nothing. */
 	if (rte_lcore_id() != LCORE_ID_ANY)
 		rte_timer_manage();
+#endif
 	*mbps = 0;
 	if (result < 0)
 		return result;

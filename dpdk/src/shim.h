@@ -79,6 +79,9 @@ const char *rialto_strerror(int error);
 /** The version of DPDK, as text. */
 const char *rialto_version(void);
 
+/** The directory from which EAL loads its drivers, as a static string. */
+const char *rialto_driver_directory(void);
+
 /** The NUMA node of a port's device; negative if it has none. */
 int rialto_port_node(uint16_t port);
 

@@ -29,6 +29,17 @@ fn a_host_answers_over_the_dpdk_port() {
 }
 
 #[test]
+#[cfg(feature = "dpdk")]
+fn a_missing_driver_is_named() {
+    let changes = "order_entry.backend = 'dpdk'\ndpdk.device = 'net_absent0'";
+    let directory = with_node_files(Scratch::on_disk(), changes);
+    let mut command = Command::new(LAB);
+    command.arg(env!("CARGO_BIN_EXE_rialto")).args(["port-test", "--config", "node.toml"]);
+    let said = rialto_site::fails(command.current_dir(&directory));
+    assert!(said.contains("has no driver net_absent") && !said.contains("hugepages"), "{said}");
+}
+
+#[test]
 fn the_kernel_delivers_the_feed_to_this_host() {
     let port = "backend = 'kernel', listen = '10.9.1.1:9001'";
     let (works, said) = test(port, "10.9.1.2");

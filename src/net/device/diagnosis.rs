@@ -22,14 +22,37 @@ pub(super) fn check(devices: &[&str], eal_args: &[String], buffers: u64) -> Resu
 /// Replaces an error of EAL, a pool or a port by one that names its cause, if that can be found.
 /// `devices` are the configured devices that the error concerns.
 pub(super) fn explain(error: DpdkError, devices: &[&str]) -> DpdkError {
+    let logged = Eal::errors();
+    if let DpdkError::Eal { .. } = error
+        && let Some(device) = drivers::unknown_device(&logged)
+    {
+        return without_driver(device);
+    }
     let Some(device) = devices.first() else { return error };
-    match (drivers::missing_package(&Eal::errors()), error) {
+    match (drivers::missing_package(&logged), error) {
         (Some(why), DpdkError::NoPort | DpdkError::Eal { .. }) => {
             DpdkError::NotMade { device: device_name(device).to_owned(), why: why.to_owned() }
         }
         (_, DpdkError::NoPort) => without_port(device),
         (_, error) => error,
     }
+}
+
+/// Names the driver that this DPDK lacks for a virtual device.
+pub(super) fn without_driver(device: &str) -> DpdkError {
+    let why = if device.starts_with("net_bonding") {
+        "a standby needs the driver net_bonding, which this DPDK lacks, as Red Hat's does: \
+         install a DPDK that has it, or remove the key `standby`"
+            .to_owned()
+    } else {
+        let driver = device.trim_end_matches(|it: char| it.is_ascii_digit());
+        format!(
+            "this DPDK has no driver {driver}: correct the name, install a DPDK that has it (Red \
+             Hat's lacks net_memif and net_af_packet), or use kernel sockets, by `--backend \
+             kernel` or backend = \"kernel\""
+        )
+    };
+    DpdkError::NotMade { device: device.to_owned(), why }
 }
 
 /// Explains why DPDK found no port for the configured device.

@@ -88,8 +88,7 @@ fn bond_name(port: &PortSettings) -> String {
 
 fn without_bonding(error: DpdkError) -> DpdkError {
     let DpdkError::NoPort = error else { return error };
-    let why = "a standby needs DPDK's bonding driver: install it (Debian: librte-net-bond23)";
-    DpdkError::NotMade { device: "net_bonding".to_owned(), why: why.to_owned() }
+    diagnosis::without_driver("net_bonding")
 }
 
 #[cfg(test)]

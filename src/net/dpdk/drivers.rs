@@ -73,6 +73,13 @@ pub(crate) fn missing_package(errors: &[String]) -> Option<&'static str> {
     )
 }
 
+/// The virtual device that no loaded driver knows, if one of DPDK's error lines names one
+/// (`rte_devargs_parse`).
+pub(crate) fn unknown_device(errors: &[String]) -> Option<&str> {
+    let named = errors.iter().find_map(|line| line.split_once("failed to parse device \""));
+    named?.1.split(['"', ',']).next()
+}
+
 /// The meaning of one of a driver's detailed counters (xstats).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Counted {
@@ -187,6 +194,14 @@ mod tests {
         let line = "ice_dev_init(): Failed to load the DDP package,Use safe-mode-support=1";
         errors.insert(0, line.to_owned());
         assert!(missing_package(&errors).unwrap().contains("/intel/ice/ddp/ice.pkg"));
+    }
+
+    #[test]
+    fn a_device_without_a_driver_is_recognized_by_the_line_of_eal() {
+        let mut errors = vec!["EAL: Unable to parse device 'net_memif0,role=server'".to_owned()];
+        assert_eq!(unknown_device(&errors), None);
+        errors.push("EAL: failed to parse device \"net_memif0\"".to_owned());
+        assert_eq!(unknown_device(&errors), Some("net_memif0"));
     }
 
     #[test]

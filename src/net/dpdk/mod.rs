@@ -17,6 +17,7 @@ mod port;
 mod stats;
 
 use std::ffi::CStr;
+use std::fs;
 
 pub(crate) use card::Card;
 pub use eal::Eal;
@@ -128,6 +129,19 @@ pub fn version() -> String {
     let text = unsafe { dpdk_sys::rialto_version() };
     // SAFETY: rte_version() returns a static, zero-terminated string.
     unsafe { CStr::from_ptr(text) }.to_string_lossy().into_owned()
+}
+
+/// Whether the library of a driver, such as `net_memif`, is among those that EAL loads. Unlike
+/// EAL's start, this can be asked at any time.
+#[must_use]
+pub fn has_driver(name: &str) -> bool {
+    // SAFETY: takes no arguments and returns a pointer to a static string.
+    let directory = unsafe { dpdk_sys::rialto_driver_directory() };
+    // SAFETY: the string is a literal of C, and so static and zero-terminated.
+    let directory = unsafe { CStr::from_ptr(directory) }.to_string_lossy();
+    let library = format!("librte_{name}.so");
+    let mut files = fs::read_dir(&*directory).into_iter().flatten().flatten();
+    files.any(|file| file.file_name().to_string_lossy().starts_with(&library))
 }
 
 /// DPDK's text for a negative errno value.

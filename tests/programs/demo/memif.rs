@@ -8,7 +8,7 @@ use std::process::Command;
 
 use rialto::sys::scheduling::{CoreSet, thread_id, threads_of};
 use rialto_site::process::{children, is_running, read};
-use rialto_site::{Scratch, eventually, signal};
+use rialto_site::{Scratch, eventually, must_say, signal, succeeds};
 use serde_json::Value;
 
 use super::{Demo, command, without_network_rights};
@@ -189,4 +189,17 @@ fn process_with(demo: &Demo, words: &str) -> u32 {
 fn descendants(process: u32) -> Vec<u32> {
     let with_own = |child| [vec![child], descendants(child)].concat();
     children(process).into_iter().flat_map(with_own).collect()
+}
+
+#[test]
+fn with_a_dpdk_that_lacks_the_driver_the_demo_says_so_and_trades_over_kernel_sockets() {
+    const HIDE_DRIVERS: &str = r#"for drivers in "$(pkg-config --variable=libdir libdpdk)"/dpdk*
+        do mount -t tmpfs none "$drivers" || exit; done; exec "$@""#;
+    let directory = Scratch::on_disk();
+    let demo = command(&directory, "1");
+    let mut hidden = Command::new("unshare");
+    hidden.args(["--user", "--map-root-user", "--mount", "sh", "-c", HIDE_DRIVERS, "-"]);
+    hidden.arg(demo.get_program()).args(demo.get_args()).args(["--backend", "memif"]);
+    let words = ["has no driver net_memif", r#""backend":"kernel""#, r#""books_equal":true"#];
+    must_say(&succeeds(&mut hidden), &words);
 }

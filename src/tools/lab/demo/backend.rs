@@ -36,6 +36,13 @@ impl Backend {
         }
     }
 
+    /// The driver that this backend needs, if the installed DPDK lacks it.
+    #[cfg(feature = "dpdk")]
+    pub(super) fn missing_driver(self) -> Option<&'static str> {
+        let driver = self.device().strip_prefix("DPDK ")?;
+        (!rialto_net::dpdk::has_driver(driver)).then_some(driver)
+    }
+
     /// The device, for people.
     pub(super) const fn device(self) -> &'static str {
         match self {

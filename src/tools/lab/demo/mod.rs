@@ -131,9 +131,19 @@ const BACKEND: Backend = if cfg!(feature = "dpdk") { Backend::Dpdk } else { Back
 /// [`DemoError`]: which process failed, and the end of its log.
 pub fn run(args: &Args) -> Result<(), DemoError> {
     match &args.inside_with_logs {
-        None => outside::run(args),
+        None => outside::run(&Args { backend: available(args.backend), ..args.clone() }),
         Some(logs) => show::run(args, logs),
     }
+}
+
+/// The `wanted` backend, or kernel sockets if the installed DPDK lacks its driver.
+fn available(wanted: Backend) -> Backend {
+    #[cfg(feature = "dpdk")]
+    if let Some(driver) = wanted.missing_driver() {
+        eprintln!("demo: this DPDK has no driver {driver}, so the demo uses `--backend kernel`");
+        return Backend::Kernel;
+    }
+    wanted
 }
 
 /// Prints a line. A closed pipe is ignored, so that the demo still ends in order.
