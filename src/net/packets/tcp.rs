@@ -241,6 +241,12 @@ impl Progress {
     }
 }
 
+/// Whether the segment in an IPv4 `packet` has the checksum of its contents.
+pub(crate) fn has_right_checksum(packet: &[u8]) -> bool {
+    Ipv4Header::parse(packet)
+        .is_some_and(|(ip, segment)| checksum(sum(ip.pseudo_sum(), segment)) == 0)
+}
+
 /// Builds a packet with an ACK and no data.
 pub(crate) fn bare_ack(
     from: SocketAddrV4,

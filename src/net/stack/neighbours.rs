@@ -14,8 +14,7 @@ use super::connection::Phase;
 use super::{Stack, send_arp};
 use crate::device::Device;
 use crate::ethernet::MacAddress;
-use crate::ipv4::{Ipv4Header, checksum, sum};
-use crate::tcp::Acknowledgment;
+use crate::tcp::{Acknowledgment, has_right_checksum};
 
 /// Slots compared with the table in one duty cycle. Few, so that ARP packets cannot delay orders.
 const SLOTS_PER_CYCLE: usize = 32;
@@ -101,8 +100,7 @@ impl<D: Device> Stack<D> {
         let is_genuine = connection.phase != Phase::HalfOpen
             && distance as usize <= self.config.rx_buffer_bytes
             && ack.number.wrapping_sub(recovery.snd_una) <= in_flight
-            && Ipv4Header::parse(packet)
-                .is_some_and(|(ip, segment)| checksum(sum(ip.pseudo_sum(), segment)) == 0);
+            && has_right_checksum(packet);
         if is_genuine {
             connection.neighbour = from;
             recovery.rerouted();

@@ -8,6 +8,7 @@
 //! | retransmit the oldest segment | three duplicate ACKs |
 //! | retransmit everything | a time after its timeout |
 //! | keep to a congestion window | an ACK with that window |
+//! | accept an ACK from the edge of the receive window | that ACK from within the window |
 //!
 //! These ACKs never acknowledge more than the peer has, so a wrong decision cannot lose a byte.
 
@@ -22,7 +23,7 @@ use super::phy_adapter::{PhyAdapter, Unanswered};
 use super::recovery::Retransmit;
 use crate::device::Device;
 use crate::ethernet::MacAddress;
-use crate::tcp::{Acknowledgment, bare_ack, is_before};
+use crate::tcp::{Acknowledgment, bare_ack, has_right_checksum, is_before};
 
 impl<D: Device> Stack<D> {
     /// Passes a packet to smoltcp, which may answer it.
@@ -48,7 +49,11 @@ impl<D: Device> Stack<D> {
         }
         // smoltcp does not tell what it has accepted, but the change of its queues does.
         let before = self.connections[slot as usize].queues();
-        self.pass_to_smoltcp(slot, packet);
+        if ack.is_bare && ack.sequence != self.connections[slot as usize].recovery.rcv_nxt {
+            self.pass_ack_after_gap(slot, packet, &ack);
+        } else {
+            self.pass_to_smoltcp(slot, packet);
+        }
         let connection = &mut self.connections[slot as usize];
         let after = connection.queues();
         let received = after.unread.saturating_sub(before.unread);
@@ -85,6 +90,29 @@ impl<D: Device> Stack<D> {
         if is_duplicate {
             self.reset_duplicates(slot);
         }
+    }
+
+    /// Passes on a bare ACK whose sequence number is not the expected one.
+    ///
+    /// A peer that has filled the receive window and lost a segment sends its ACKs from the
+    /// window's right edge. Linux accepts those. smoltcp does not, and would send nothing new until
+    /// the gap is closed.
+    #[cold]
+    fn pass_ack_after_gap(&mut self, slot: u32, packet: &[u8], ack: &Acknowledgment<'_>) {
+        let connection = &self.connections[slot as usize];
+        let socket = connection.socket();
+        let rcv_nxt = connection.recovery.rcv_nxt;
+        let room = socket.recv_capacity() - socket.recv_queue();
+        // The new packet gets a new checksum, so that of the old one is verified here.
+        let is_acceptable = matches!(socket.state(), State::Established | State::FinWait1)
+            && ack.sequence.wrapping_sub(rcv_nxt) as usize <= room
+            && has_right_checksum(packet);
+        if !is_acceptable {
+            return self.pass_to_smoltcp(slot, packet);
+        }
+        let ours = SocketAddrV4::new(self.config.address, self.config.listen_port);
+        let within_window = bare_ack(connection.peer, ours, rcv_nxt, ack.number, ack.window);
+        self.pass_to_smoltcp(slot, &within_window);
     }
 
     /// Lets smoltcp send one segment, for which the device must have room. Returns whether it

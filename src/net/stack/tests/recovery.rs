@@ -2,7 +2,7 @@
 
 use smoltcp::wire::{TcpControl, TcpOption, TcpRepr, TcpSeqNumber};
 
-use super::by_hand::{bench, parsed, peer, syn};
+use super::by_hand::{Player, bench, parsed, peer, syn};
 use super::line::{ANSWER_BYTES, Line, MSS, randomly, these};
 use super::*;
 
@@ -190,4 +190,22 @@ fn a_lost_order_is_reported_at_once_and_later_ones_are_kept() {
     );
     assert_eq!(parsed(&send(1001, b"one")[0]).1.ack_number().0, 1007);
     assert_eq!(bench.stack.received(ConnectionId { slot: 0, generation: 0 }), b"onetwo");
+}
+
+#[test]
+fn an_ack_from_the_edge_of_the_receive_window_counts_and_one_from_beyond_does_not() {
+    for (beyond, expected) in [(0, &b"second"[..]), (1, &b""[..])] {
+        let mut bench = bench(config());
+        let (mut player, id) = Player::connect(&mut bench, peer(2, 5000));
+        // The peer has room for one answer, so the second needs the ACK of the first.
+        player.window = 6;
+        player.says(&mut bench, b"");
+        bench.cycle();
+        assert!(bench.stack.send(id, b"first second"));
+        assert_eq!(player.hears(&bench.cycle()), b"first ");
+        // The peer has sent a whole window, of which nothing has arrived.
+        player.next += u32::try_from(bench.stack.config.rx_buffer_bytes).unwrap() + beyond;
+        player.says(&mut bench, b"");
+        assert_eq!(player.hears(&bench.cycle()), expected, "{beyond} beyond the edge");
+    }
 }
