@@ -96,13 +96,8 @@ impl<T: Transport + std::fmt::Debug> Agent for Gateway<T> {
     }
 
     fn on_close(&mut self) -> Result<(), AgentError> {
-        let is_lone = self.is_lone();
         for connection in self.core.connections.iter_mut().filter_map(Option::take) {
-            if is_lone {
-                connection.socket.close(&mut self.transport);
-            } else {
-                connection.close_for_failover(&mut self.transport);
-            }
+            connection.close_for_failover(&mut self.transport);
         }
         self.relay_feed();
         if self.relay.is_some() {

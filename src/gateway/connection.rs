@@ -116,7 +116,8 @@ impl ClientConnection {
         }
     }
 
-    /// As [`Self::abort`], but a TCP connection still gets the messages that are queued.
+    /// Ends the connection because the node stops; the session continues after a restart or a
+    /// failover. Unlike after [`Self::abort`], a TCP peer still gets the messages that are queued.
     pub(super) fn close_for_failover<T: Transport>(&self, transport: &mut T) {
         if self.socket.is_tcp() {
             self.socket.close(transport);

@@ -441,7 +441,7 @@ fn the_rest_of_the_day_can_be_requested_after_its_end() {
 }
 
 #[test]
-fn the_client_comes_through_a_crash_of_a_lone_node_but_ends_at_its_stop() {
+fn the_client_comes_through_a_crash_and_an_orderly_restart_of_a_lone_node() {
     let mut node = Node::start();
     let mut alfa = Broker::login_over_ufo(&node, "ALFA01", 0);
     alfa.bids(100, "ACME", "24.00");
@@ -452,8 +452,15 @@ fn the_client_comes_through_a_crash_of_a_lone_node_but_ends_at_its_stop() {
     });
     alfa.cancels(1, 0);
     alfa.must_hear(&["canceled #1 100 U"]);
+    alfa.bids(100, "ACME", "23.00");
     node.stop_in_order();
-    alfa.must_be_disconnected();
+    node.start_again();
+    eventually("the session is resumed again", || {
+        assert_eq!(alfa.client.receive(MOMENT).unwrap(), None);
+        alfa.client.resumptions() > 1
+    });
+    alfa.cancels(2, 0);
+    alfa.must_hear(&["canceled #2 100 U"]);
 }
 
 /// `rialto client` as ALFA01.
