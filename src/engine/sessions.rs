@@ -33,7 +33,8 @@ impl Engine {
         self.registry.drop_parts(PortId::NONE);
         self.conditional.logins.clear();
         for number in 1..=self.manager.ports.len() {
-            self.lose_session(PortId(number), DownReason::Lost, start.term_grace_ms, out);
+            let port = self.manager.ports.get(number).expect("numbers are dense");
+            self.lose_session(port.id, DownReason::Lost, term_grace_ms(port, start), out);
         }
     }
 
@@ -42,7 +43,7 @@ impl Engine {
     pub(super) fn postpone_graces(&mut self, start: &TermStart) {
         for port in self.manager.ports.rows() {
             if self.deadlines.grace.is_armed(port.id.0) {
-                let deadline = self.now.after(grace(port, start.term_grace_ms));
+                let deadline = self.now.after(grace(port, term_grace_ms(port, start)));
                 self.deadlines.grace.arm(port.id.0, deadline);
             }
         }
@@ -82,8 +83,10 @@ impl Engine {
             self.counters.refused_logins += 1;
             return;
         }
-        let keeps_orders = up.keeps_orders() && self.manager.rules.logins_can_keep_orders();
-        self.manager.ports.get_mut(id.0).expect("it may log in").login_keeps_orders = keeps_orders;
+        let rules = self.manager.rules;
+        let port = self.manager.ports.get_mut(id.0).expect("it may log in");
+        port.login_keeps_orders = up.keeps_orders() && rules.logins_can_keep_orders();
+        port.extra_grace_s = if rules.logins_can_ask_for_grace() { up.extra_grace_s() } else { 0 };
         let login = (id, up.connection, Epoch(self.sequence));
         if self.is_carrying() && self.manager.ports.get(id.0).is_some_and(Port::is_of_the_day) {
             return self.conditional.logins.push(login);
@@ -127,6 +130,9 @@ impl Engine {
             return;
         }
         let reason = DownReason::from_byte(down.reason).unwrap_or(DownReason::Lost);
+        if reason == DownReason::Logout {
+            self.manager.ports.get_mut(id.0).expect("it has a session").extra_grace_s = 0;
+        }
         self.lose_session(id, reason, 0, out);
     }
 
@@ -314,4 +320,10 @@ impl Engine {
 
 fn grace(port: &Port, least_ms: u32) -> Nanos {
     Nanos::from_millis(port.grace_ms.max(least_ms).into())
+}
+
+/// The length of a port's grace period from the start of a term on.
+fn term_grace_ms(port: &Port, start: &TermStart) -> u32 {
+    let extra_ms = 1_000 * u32::from(port.extra_grace_s);
+    port.grace_ms.max(start.term_grace_ms).saturating_add(extra_ms)
 }

@@ -157,6 +157,12 @@ impl Core {
         login.session == SessionId::KEEP && self.market.rules.logins_can_keep_orders()
     }
 
+    /// The seconds by which a login for the current day wants an election or a restart to lengthen
+    /// its grace period, if it asks for that.
+    fn extra_grace_s(&self, login: &LoginRequest) -> Option<u8> {
+        login.session.waited_seconds().filter(|_| self.market.rules.logins_can_ask_for_grace())
+    }
+
     /// Why an authenticated login cannot have the session and sequence that it asks for, if so.
     fn session_refusal(
         &self,
@@ -169,7 +175,8 @@ impl Core {
         let current = self.day.map(|day| day.session);
         let names_a_day = login.session != SessionId::BLANK
             && !self.is_for_parked(login)
-            && !self.keeps_orders(login);
+            && !self.keeps_orders(login)
+            && self.extra_grace_s(login).is_none();
         if login.sequence > u64::from(next) {
             Some(Refusal::NotReached(next))
         } else if names_a_day && login.session != current.unwrap_or_default() {
@@ -250,6 +257,7 @@ impl Core {
     fn sequence_login(&mut self, slot: u32, port: PortId, login: &LoginRequest, arrived: Nanos) {
         let is_for_parked = self.is_for_parked(login);
         let keeps_orders = self.keeps_orders(login);
+        let extra_grace_s = self.extra_grace_s(login).unwrap_or(0);
         let Some(connection) = &mut self.connections[slot as usize] else { return };
         debug_assert!(
             matches!(connection.login, LoginState::None | LoginState::Held { .. }),
@@ -264,7 +272,8 @@ impl Core {
             ..PortUp::new_zeroed()
         };
         self.stopped.count_login(port, &self.ports, self.now);
-        self.window.push(up.for_parked(is_for_parked).keeping_orders(keeps_orders).lines());
+        let up = up.for_parked(is_for_parked).keeping_orders(keeps_orders);
+        self.window.push(up.with_extra_grace_s(extra_grace_s).lines());
         connection.login = LoginState::Sequencing { port, sequence: login.sequence };
     }
 

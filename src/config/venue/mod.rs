@@ -326,6 +326,12 @@ impl Venue {
         port.map_or(self.own(at), |port| SocketAddrV4::new(loopback_of(self.host_address), port))
     }
 
+    /// Whether the venue is a cluster without a service address, so that brokers try each host.
+    #[must_use]
+    pub const fn needs_list_of_hosts(&self) -> bool {
+        self.in_cluster && self.address.is_none()
+    }
+
     /// The address to which brokers connect.
     #[must_use]
     pub fn public(&self, at: Endpoint) -> SocketAddrV4 {

@@ -390,6 +390,7 @@ impl OrderManager {
             verifier: define.verifier,
             grace_ms: define.grace_ms,
             login_keeps_orders: false,
+            extra_grace_s: 0,
             default_account: define.default_account,
             account_by_group: define.account_by_group == 1,
             entry_disabled: false,

@@ -78,6 +78,9 @@ pub struct Port {
     pub grace_ms: u32,
     /// Whether the last login has asked that only a logout start the grace period.
     pub(crate) login_keeps_orders: bool,
+    /// Seconds that the last login has asked to have added to the grace period at the start of a
+    /// term. A logout resets them, because the broker has then left by itself.
+    pub(crate) extra_grace_s: u8,
     /// The highest request number used by an administrative port.
     pub last_request: u64,
 }

@@ -35,6 +35,7 @@
 //! - Timers: calendar, phases, grace periods of ports.
 //! - Registry, since format 9: rows, unfinished values, and the latest requests.
 //! - Since format 13: the ports whose last login keeps its orders.
+//! - Since format 14: the ports whose last login has asked for a longer grace period.
 //! - Books: the orders by instrument, section and side, in the order in which they would trade.
 //! - Conditions, since format 10: those of open orders, parked orders, and waiting logins. Since
 //!   format 12 the limit of a stop-market order is the price at which it rests.
@@ -160,6 +161,10 @@ impl Engine {
             let keeping = manager.ports.rows().iter().filter(|port| port.login_keeps_orders);
             out.put(&keeping.map(|port| port.id).collect::<Vec<_>>());
         }
+        if format >= 14 {
+            let waiting = manager.ports.rows().iter().filter(|port| port.extra_grace_s != 0);
+            out.put(&waiting.map(|port| (port.id, port.extra_grace_s)).collect::<Vec<_>>());
+        }
     }
 
     /// Restores an engine from a snapshot. `limits` are the venue's limits from the command log.
@@ -279,6 +284,12 @@ impl Engine {
             for id in input.take::<Vec<PortId>>()? {
                 let unknown = SnapshotError::Contradiction("a login of an unknown port");
                 self.manager.ports.get_mut(id.0).ok_or(unknown)?.login_keeps_orders = true;
+            }
+        }
+        if format >= 14 {
+            for (id, seconds) in input.take::<Vec<(PortId, u8)>>()? {
+                let unknown = SnapshotError::Contradiction("a login of an unknown port");
+                self.manager.ports.get_mut(id.0).ok_or(unknown)?.extra_grace_s = seconds;
             }
         }
         Ok(())

@@ -115,7 +115,8 @@ impl<'a> Speaker<'a> {
                 self.world.apply(
                     &PortUp { header, connection, ..FromZeros::new_zeroed() }
                         .for_parked(options == ["parked"])
-                        .keeping_orders(options == ["keep"]),
+                        .keeping_orders(options == ["keep"])
+                        .with_extra_grace_s(option(options, "wait").unwrap_or(0)),
                 )
             }
             ["down", port, ref reason @ ..] => {

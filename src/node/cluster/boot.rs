@@ -32,7 +32,7 @@ use crate::startup::boot::{Finished, KeptEvents, Occasion, Opened, Restored, Sta
 use crate::startup::booted::SequencingMode;
 use crate::startup::command_log::{OnLoss, OpenedCommands, open_commands, open_image};
 use crate::startup::days::{day_after_loss, used_by_now};
-use crate::startup::first_commands::feed_decimals;
+use crate::startup::first_commands::{feed_decimals, term_grace_ms};
 use crate::startup::logs::open_with;
 use crate::startup::time_jump;
 use crate::storage::scrub::block_channel;
@@ -170,6 +170,7 @@ impl Starting for StartingMember {
             stall_max: stall_max(cluster),
             outage: config.outage(),
             feed_decimals: feed_decimals(config),
+            term_grace_ms: term_grace_ms(config),
             durability_switch: parts.durability_switch,
         };
         let sequencing = SequencingMode::Replicated(Box::new(member));

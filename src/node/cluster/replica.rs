@@ -84,6 +84,8 @@ pub struct ClusterMember<L: FrameLog = CommandLog, C = KeptControl> {
     pub outage: Outage,
     /// The decimals of the node's feed, if it has one. They bound the prices while it leads.
     pub feed_decimals: Option<u8>,
+    /// The least time that every port has to log in again after this node is elected.
+    pub term_grace_ms: u32,
     /// Changes the durability between two trading days; `None` = it never changes.
     pub durability_switch: Option<DurabilitySwitch>,
 }
@@ -131,6 +133,7 @@ pub struct Replica<L: FrameLog, C> {
     address_check: AddressCheck,
     outage: Outage,
     feed_decimals: Option<u8>,
+    term_grace_ms: u32,
 
     intake: Intake,
     pacing: Pacing,
@@ -177,6 +180,7 @@ impl<L: ReplicaLog, C: Control> Replica<L, C> {
             address_check: member.address_check,
             outage: member.outage,
             feed_decimals: member.feed_decimals,
+            term_grace_ms: member.term_grace_ms,
             intake: Intake::open(parts.inputs, Arc::clone(&parts.progress)),
             pacing: Pacing::default(),
             alarm: parts.alarm,

@@ -15,12 +15,9 @@ use crate::startup::boot::{Finished, KeptEvents, Market, Occasion, Opened, Resto
 use crate::startup::booted::{Alone, SequencingMode};
 use crate::startup::command_log::{OnLoss, OpenedCommands, open_commands};
 use crate::startup::days::{day_after_loss, used_by_now};
-use crate::startup::first_commands::{feed_decimals, holds_a_day};
+use crate::startup::first_commands::{feed_decimals, holds_a_day, term_grace_ms};
 use crate::startup::logs::open_log;
 use crate::startup::time_jump;
-
-/// Minimum time that every port has to reconnect after a change of the leader.
-pub(crate) const TERM_GRACE_MS: u32 = 10_000;
 
 /// A lone node during its start.
 pub(crate) struct StartingAlone {
@@ -109,7 +106,7 @@ impl Starting for StartingAlone {
             header: CommandHeader::internal::<TermStart>(now),
             term,
             node,
-            term_grace_ms: TERM_GRACE_MS,
+            term_grace_ms: term_grace_ms(config),
             ..TermStart::new_zeroed()
         }
         .with_feed(feed_decimals(config))

@@ -1,6 +1,7 @@
 //! The commands with which a log begins, and whether a log has them all.
 
 use rialto_config::Config;
+use rialto_config::venue::Venue;
 use rialto_engine::VERSION_MAX;
 use rialto_event_store::{Reader, StoreError, is_blank_log};
 use rialto_protocol::types::command::{
@@ -42,6 +43,14 @@ pub(crate) fn lowered(mut first: &[Line], version: u32) -> Vec<Line> {
 /// The decimals of the node's feed, which it states in the log when it leads.
 pub(crate) fn feed_decimals(config: &Config) -> Option<u8> {
     config.service().map(|service| service.feed.price_decimals)
+}
+
+/// The least time that every port has to log in again after an election or a restart.
+///
+/// Without a service address nobody resets the connections of a host that has died in silence. A
+/// usual SoupBinTCP client then gives up only after 15 s.
+pub(crate) fn term_grace_ms(config: &Config) -> u32 {
+    if config.venue().is_some_and(Venue::needs_list_of_hosts) { 20_000 } else { 10_000 }
 }
 
 /// The command that activates a version of the rules.

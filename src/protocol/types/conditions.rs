@@ -211,4 +211,20 @@ impl SessionId {
     /// A login with this session only tests its secret and the node. It is refused like any unknown
     /// session, without ending the port's own, but is neither counted nor logged.
     pub const PROBE: Self = Self(*b"PROBE     ");
+
+    /// A login with this session, such as `WAIT30`, enters the current day. After an election or a
+    /// restart, its port's grace period is `seconds` longer.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn waiting(seconds: u8) -> Self {
+        Self::new(&format!("WAIT{seconds}")).expect("seven characters fit")
+    }
+
+    /// The seconds of a session that [`SessionId::waiting`] has made.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn waited_seconds(self) -> Option<u8> {
+        let digits = self.0.strip_prefix(b"WAIT")?.trim_ascii_end();
+        str::from_utf8(digits).ok()?.parse().ok()
+    }
 }

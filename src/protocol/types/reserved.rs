@@ -190,6 +190,9 @@ reserved! {
         /// Whether only a logout of this session starts the port's grace period.
         #[doc(hidden)]
         1..2 pub keeps_orders, #[doc(hidden)] pub keeping_orders: bool;
+        /// Seconds by which the start of a term lengthens the grace period of this session.
+        #[doc(hidden)]
+        2..3 pub extra_grace_s, #[doc(hidden)] pub with_extra_grace_s: u8;
     }
     DayStart => {
         /// Whether commands may have been lost, which may have filled or canceled any parked order.

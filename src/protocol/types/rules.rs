@@ -444,6 +444,14 @@ impl Rules {
         self.version >= 9
     }
 
+    /// A login can ask for a longer grace period after an election or a restart. Before version 9
+    /// a FIX broker could lose its orders before its next heartbeat had shown the failure.
+    #[doc(hidden)]
+    #[must_use]
+    pub const fn logins_can_ask_for_grace(self) -> bool {
+        self.version >= 9
+    }
+
     /// The number of decimals that an instrument's prices have on a feed configured for `feed`
     /// decimals. Before version 2 the feed had the decimals of each instrument, `own`.
     #[doc(hidden)]
@@ -468,6 +476,7 @@ impl Rules {
             Command::Resume(c) if c.ends_recovery() || c.price().is_some() => {
                 self.halts_have_causes()
             }
+            Command::PortUp(c) if c.extra_grace_s() != 0 => self.logins_can_ask_for_grace(),
             Command::PortUp(c) if c.keeps_orders() => self.logins_can_keep_orders(),
             Command::DayEnd(c) if c.is_break() => self.sessions_continue(),
             Command::PriceBand(c) if c.safeguards() != Safeguards::NONE => self.has_safeguards(),

@@ -41,6 +41,7 @@ stored_as! {
         youngest: OrderHandle::NONE,
         entry_disabled: false,
         login_keeps_orders: false,
+        extra_grace_s: 0,
         symbols_counted: 0,
         other_messages: 0,
         messages_max: 0,

@@ -18,7 +18,6 @@ use zerocopy::FromZeros as _;
 
 use super::pacing::Pacing;
 use super::{Replica, ReplicaLog};
-use crate::startup::alone::TERM_GRACE_MS;
 
 /// The replica's part in its cluster. Only [`Replica::change_leadership`] changes it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -177,7 +176,7 @@ impl<L: ReplicaLog, C: Control> Replica<L, C> {
             header: CommandHeader::internal::<TermStart>(wall),
             term,
             node: self.node.id().host,
-            term_grace_ms: TERM_GRACE_MS,
+            term_grace_ms: self.term_grace_ms,
             ..TermStart::new_zeroed()
         };
         start.with_feed(self.feed_decimals).with_reopening_ms(self.outage.reopening_ms(outage))

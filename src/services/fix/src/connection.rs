@@ -103,6 +103,11 @@ impl Connection {
         }
     }
 
+    /// The session's heartbeat interval.
+    pub(crate) fn heartbeat(&self) -> Duration {
+        self.protocol().heartbeat()
+    }
+
     /// Logs the broker of this session out.
     pub(crate) fn log_out(&self, session: &Session, why: &str) {
         self.protocol().leave(why, session, moment());

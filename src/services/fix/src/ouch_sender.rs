@@ -376,9 +376,17 @@ impl SessionHandler for OuchSender {
         market.is_day_over() && market.reports.orders_of(&self.session).has_open_order(|_| true)
     }
 
-    fn keeps_orders(&self) -> bool {
-        self.session.overrides_port()
-            && self.session.log_follower().lock().reports.rules().logins_can_keep_orders()
+    fn current_session(&self) -> SessionId {
+        let rules = self.session.log_follower().lock().reports.rules();
+        if self.session.overrides_port() && rules.logins_can_keep_orders() {
+            SessionId::KEEP
+        } else if let Some(seconds) = self.session.seconds_to_notice_failure()
+            && rules.logins_can_ask_for_grace()
+        {
+            SessionId::waiting(seconds)
+        } else {
+            SessionId::BLANK
+        }
     }
 
     fn is_stalled_in(&self, ouch_session: SessionId) -> bool {

@@ -6,6 +6,7 @@
 //! Cancel on disconnect is the engine's. A session that cancels logs the port out with its broker,
 //! which starts the port's grace period. A session that keeps its orders does so only once none is
 //! open, and its login tells the engine that a lost connection is no reason to cancel them.
+//! Any other login tells it how long the broker may take to notice that this host has died.
 
 use std::net::SocketAddr;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -32,6 +33,8 @@ use crate::session::Session;
 const POLL_INTERVAL: Duration = Duration::from_millis(250);
 /// How long a session that cancels keeps its port for the requests in flight.
 const DRAIN_MAX: Duration = Duration::from_secs(1);
+/// A longer heartbeat interval lengthens a grace period no more than this one.
+const HEARTBEAT_COUNTED_MAX: Duration = Duration::from_mins(1);
 
 const PORT_TAKEN: &str = "another program has logged in to the port; a new logon ends its session";
 
@@ -95,7 +98,23 @@ fn is_of_fix(order: &Order) -> bool {
     order.channel == OWN_CHANNEL && !order.client_id.is_none()
 }
 
+/// The seconds after which an idle FIX engine has noticed a host that died and closed nothing.
+///
+/// Its next heartbeat is answered by a reset if another host, or the restarted one, has the
+/// address. If the address `stays_silent`, the engine gives up only after 2.4 intervals.
+fn seconds_to_notice(heartbeat: Duration, stays_silent: bool) -> u8 {
+    let interval = heartbeat.min(HEARTBEAT_COUNTED_MAX).as_secs();
+    let seconds = if stays_silent { (interval * 24).div_ceil(10) } else { interval };
+    u8::try_from(seconds).expect("at most 2.4 minutes")
+}
+
 impl Session {
+    /// How long the broker may take to notice that this host has died; `None` if it is away.
+    pub(crate) fn seconds_to_notice_failure(&self) -> Option<u8> {
+        let stays_silent = self.seat.as_ref().is_some_and(|seat| seat.host.has_own_address());
+        Some(seconds_to_notice(self.connection()?.heartbeat(), stays_silent))
+    }
+
     /// Whether the session keeps its orders although its port's rule is to cancel them.
     pub(crate) fn overrides_port(&self) -> bool {
         self.keeps_orders() && !self.access.keeps_orders()
@@ -130,6 +149,10 @@ impl Session {
     fn needs_port(&self) -> bool {
         if self.is_removed() {
             return false;
+        }
+        // A logout would say that the broker has left by itself, and shorten its grace period.
+        if self.seat.as_ref().is_some_and(|seat| seat.host.is_stopping()) {
+            return true;
         }
         // Requests come before orders here, because an answer turns the one into the other.
         self.is_logged_on() || self.is_draining() || (self.keeps_orders() && self.may_have_orders())
@@ -249,5 +272,17 @@ pub(crate) async fn keep_logged_in(
             let port = session.settings.port;
             tracing::warn!("{port}: the node refuses the secret; waiting for the broker's logon");
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_broker_gets_time_for_a_heartbeat_or_for_its_timeout_up_to_a_limit() {
+        let intervals = [1, 30, 60, 300].map(Duration::from_secs);
+        assert_eq!(intervals.map(|it| seconds_to_notice(it, false)), [1, 30, 60, 60]);
+        assert_eq!(intervals.map(|it| seconds_to_notice(it, true)), [3, 72, 144, 144]);
     }
 }

@@ -172,6 +172,7 @@ impl World {
             stall_max: Nanos::MAX,
             outage: Outage::default(),
             feed_decimals: None,
+            term_grace_ms: 10_000,
             durability_switch: durability_switch.clone(),
         };
         let no_timer = Alarm::default();

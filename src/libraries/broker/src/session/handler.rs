@@ -50,9 +50,10 @@ pub trait SessionHandler: Send + Sync + 'static {
         false
     }
 
-    /// Whether the next login asks that a lost session leave the port's orders open.
-    fn keeps_orders(&self) -> bool {
-        false
+    /// The session by which the next login asks for the current day. Some names also say what a
+    /// lost session does to the port's orders.
+    fn current_session(&self) -> SessionId {
+        SessionId::BLANK
     }
 
     /// Whether the engine may ignore this job, so that it may need a barrier.

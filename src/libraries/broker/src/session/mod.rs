@@ -125,10 +125,8 @@ impl<T: SessionHandler> ReconnectingSession<T> {
         let credentials = self.credentials;
         let session = if self.handler.has_parked_orders() {
             SessionId::PARKED
-        } else if self.handler.keeps_orders() {
-            SessionId::KEEP
         } else {
-            SessionId::BLANK
+            self.handler.current_session()
         };
         let login = move || SessionClient::login(address, credentials, session, 0, ANSWER_MAX);
         let failed = |error: tokio::task::JoinError| ClientError::Io {

@@ -645,6 +645,11 @@ impl Protocol {
         matches!(self.phase, Phase::Active)
     }
 
+    /// The heartbeat interval of the Logon's answer.
+    pub(crate) const fn heartbeat(&self) -> Duration {
+        self.heartbeat
+    }
+
     pub(crate) const fn is_closed(&self) -> bool {
         matches!(self.phase, Phase::Closed(_))
     }

@@ -73,6 +73,16 @@ impl Host {
         self.leads.load(Ordering::Relaxed)
     }
 
+    /// Whether brokers know this host by an address that no other host takes over.
+    pub(crate) fn has_own_address(&self) -> bool {
+        self.plane.venue().is_some_and(Venue::needs_list_of_hosts)
+    }
+
+    /// Whether the gateway is logging its brokers out because it ends.
+    pub(crate) fn is_stopping(&self) -> bool {
+        self.is_stopping.load(Ordering::Relaxed)
+    }
+
     pub(super) fn exit(&self, why: Exit) {
         let _stopping_already = self.exits.send(why);
     }
@@ -127,7 +137,7 @@ impl Host {
         loop {
             let sessions = gateway.sessions();
             let leads = self.leads();
-            let is_hurried = !leads || self.is_stopping.load(Ordering::Relaxed);
+            let is_hurried = !leads || self.is_stopping();
             let mut owners = Vec::new();
             let mut marks = Vec::new();
             for session in sessions.iter() {

@@ -31,7 +31,7 @@ const CLAIM_POLL: Duration = Duration::from_millis(2);
 
 #[derive(Debug)]
 pub(crate) struct Seat {
-    pub(super) host: Arc<Host>,
+    pub(crate) host: Arc<Host>,
     /// Has the token of the journal beside it, and the page cache in which that was written.
     token_file: PathBuf,
     /// The id of the present page cache.
