@@ -296,14 +296,18 @@ pub(crate) fn order_reject_reason(number: u16) -> u32 {
     known.map_or(reject::OTHER, |(_, reason)| *reason)
 }
 
-/// The `Text` of the report of a cancel.
-pub(crate) fn cancel_text(event: &Canceled) -> &'static str {
+/// The `Text` of the report of a cancel. One reason has two causes, which only the command tells
+/// apart: whether it `checks_cover` of open orders.
+pub(crate) fn cancel_text(event: &Canceled, checks_cover: bool) -> &'static str {
     match CancelReason::from_byte(event.reason) {
         Some(CancelReason::User) => "canceled on request",
         Some(CancelReason::ImmediateOrCancel) => "there was no more to trade with at once",
         Some(CancelReason::Timeout) => "ExpireTime(126) reached",
+        Some(CancelReason::Supervisory) if checks_cover => {
+            "supervisory cancel: the account no longer covers the order"
+        }
         Some(CancelReason::Supervisory) => {
-            "supervisory cancel: the port disconnected, or the account no longer covers the order"
+            "cancel on disconnect: the port was not logged on again within its grace period"
         }
         Some(CancelReason::Regulatory) => {
             "regulatory cancel: the account may no longer enter this order"

@@ -31,6 +31,9 @@ pub(super) struct CurrentCommand {
     pub(super) has_more_events: bool,
     /// Set if the command is a mass cancel. Its report, if it has one, is the first draft.
     pub(super) mass_cancel: Option<Scope>,
+    /// Whether it has busted or corrected a trade, or carried an order into a new day. The ends of
+    /// grace periods come before all that.
+    pub(super) checks_cover: bool,
 }
 
 /// A report that later events of its command may still complete.
@@ -105,6 +108,7 @@ impl ReportBuilder {
             Event::MassCanceled(e) => self.on_mass_canceled(e, header, answered),
             Event::FillBusted(e) => self.on_busted(e, header),
             Event::FillCorrected(e) => self.on_corrected(e, header),
+            Event::TradeBusted(_) | Event::TradeCorrected(_) => self.command.checks_cover = true,
             Event::AccountAnswered(e) if e.user_ref_idx == OWN_CHANNEL => {
                 if let Some(session) = self.requester(header.port) {
                     let answer = Answer::Ready { next: e.next_user_ref_num.0 };
@@ -129,7 +133,7 @@ impl ReportBuilder {
                 CurrencyDefined AccountDefined BalanceChanged TradingAction FeeSet
                 RiskLimitSet CalendarSet PriceBandSet SharesSplit TimeZoneSet FeeRemoved
                 ShortSalesSet EntrySwitched AccountAnswered Rested Reduced
-                CrossTraded Indication TradeBusted TradeCorrected Reprinted TickTableDefined
+                CrossTraded Indication Reprinted TickTableDefined
                 InstrumentNamed ActionNoted IssueDefined
             } => {}
         }
@@ -177,6 +181,7 @@ impl ReportBuilder {
     ) {
         let order = self.new_order_reference();
         if event.is_carried() {
+            self.command.checks_cover = true;
             return self.draft(Change::unsolicited(order, ExecType::Renewed, ""), header);
         }
         if event.continues().is_some() {
@@ -261,7 +266,7 @@ impl ReportBuilder {
         if is_by_user {
             self.command.count_mass_canceled();
         }
-        let text = cancel_text(event);
+        let text = cancel_text(event, self.command.checks_cover);
         if !event.leaves.is_zero() {
             return self.draft(Change::unsolicited(event.order, ExecType::Restated, text), header);
         }

@@ -227,6 +227,7 @@ impl ReportBuilder {
             self.answer_due_queries();
         }
         self.command.mass_cancel = None;
+        self.command.checks_cover = false;
     }
 
     /// The node with this id leads from now on.

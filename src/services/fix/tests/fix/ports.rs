@@ -63,11 +63,17 @@ fn a_session_of_init_has_the_rule_of_a_port_that_cancels() {
     dealer.enter(&(buy("lasts", 1, "24") + " 59=1"));
     dealer.disconnect();
     outlast_grace(&mut venue, 1, |_| {});
-    assert_eq!(dealer.receive().all([150, 11]), ["4", "lost"]);
+    let report = dealer.receive();
+    assert_eq!(report.all([150, 11]), ["4", "lost"]);
+    assert!(report.get(58).starts_with("cancel on disconnect:"), "{report:?}");
 
+    // A restart adds the broker's heartbeat interval, and nothing for BETA01, whose session of FIX
+    // is not in use.
     dealer.enter(&buy("restarted", 1, "24"));
-    outlast_grace(&mut venue, 1, restart);
-    assert_eq!(dealer.receive().all([150, 11]), ["4", "restarted"]);
+    outlast_grace(&mut venue, 2, restart);
+    dealer.send(&status("restarted"));
+    let mut reports = std::iter::repeat_with(|| dealer.receive());
+    assert_eq!(reports.find(|report| report.get(150) == "I").unwrap().get(39), "0");
 }
 
 #[test]
