@@ -24,6 +24,8 @@ pub struct AccessList {
 pub struct PortNetworks {
     let_in: AccessList,
     networks: HashMap<PortName, Vec<Ipv4Network>>,
+    /// An address that may connect only for the sake of some ports, and those ports.
+    limited: Option<(Ipv4Addr, Vec<PortName>)>,
 }
 
 impl AccessList {
@@ -65,7 +67,12 @@ impl PortNetworks {
         networks: impl IntoIterator<Item = (PortName, Vec<Ipv4Network>)>,
     ) -> Self {
         let networks = networks.into_iter().map(|(name, networks)| (name.upper(), networks));
-        Self { let_in, networks: networks.collect() }
+        Self { let_in, networks: networks.collect(), limited: None }
+    }
+
+    /// Lets `source` log in to no other ports than `ports`.
+    pub fn limit(&mut self, source: Ipv4Addr, ports: impl IntoIterator<Item = PortName>) {
+        self.limited = Some((source, ports.into_iter().map(PortName::upper).collect()));
     }
 
     /// Whether any port may log in from `source`.
@@ -77,6 +84,12 @@ impl PortNetworks {
     /// Whether `port` may log in from `source`.
     #[must_use]
     pub fn permit(&self, port: PortName, source: Ipv4Addr) -> bool {
+        if let Some((limited, ports)) = &self.limited
+            && source == *limited
+            && !ports.contains(&port.upper())
+        {
+            return false;
+        }
         let networks = self.networks.get(&port.upper());
         networks.is_none_or(|networks| networks.iter().any(|network| network.contains(source)))
     }

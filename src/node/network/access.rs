@@ -9,7 +9,7 @@ use std::path::PathBuf;
 use std::time::{Duration, Instant};
 
 use rialto_config::venue::{Endpoint, Program, Venue};
-use rialto_config::{AccessRules, Config, OrderEntry};
+use rialto_config::{Access, AccessRules, Config, OrderEntry};
 use rialto_control_plane::clients::{self, Stamp, stamp};
 use rialto_net::ipv4::Ipv4Network;
 #[cfg(feature = "tls")]
@@ -57,6 +57,8 @@ counter_set! {
         refused,
         /// Whether the file is invalid now.
         invalid,
+        /// Whether the lists keep this host's FIX gateway and API server from order entry.
+        shuts_out_host,
     }
 }
 
@@ -108,7 +110,9 @@ impl AccessFile {
             warn!(%error, "cannot write beside the logs: FIX and the API keep their old blocklist");
             theirs
         });
-        let access = rules.access(&self.allow);
+        let access = self.gateways.admit(rules, &self.allow);
+        self.counters.shuts_out_host = self.gateways.are_shut_out(&access.list).into();
+        self.published.publish_now(&self.counters);
         self.list.publish(access.list);
         self.ports.publish(access.ports);
     }
@@ -209,6 +213,12 @@ struct Gateways {
     /// The addresses of all hosts of the cluster, which have equal access files.
     hosts: Vec<Ipv4Addr>,
     fix_ports: Vec<PortName>,
+    api_port: Option<PortName>,
+    /// The source address of their connections, if those have to pass the list of order entry.
+    listed_source: Option<Ipv4Addr>,
+    /// Whether that address differs from host to host. The lists are equal on all hosts, and cannot
+    /// name one that joins later.
+    has_own_source: bool,
 }
 
 impl Gateways {
@@ -225,7 +235,38 @@ impl Gateways {
         let ports = sessions.filter_map(|session| PortName::new(&session.port));
         let peers = config.cluster().into_iter().flat_map(|cluster| &cluster.peers);
         let hosts = peers.map(|peer| *peer.address.ip()).collect();
-        Self { addresses, hosts, fix_ports: ports.map(PortName::upper).collect() }
+        let fix_ports: Vec<_> = ports.map(PortName::upper).collect();
+        let api_port = venue.api.port.filter(|_| venue.runs(Program::Api)).map(PortName::upper);
+        let uses_list = config.network().local.is_none();
+        let logs_in = api_port.is_some() || !fix_ports.is_empty();
+        let listed_source = addresses.last().copied().filter(|_| uses_list && logs_in);
+        let has_own_source =
+            venue.needs_list_of_hosts() && listed_source == Some(venue.host_address);
+        Self { addresses, hosts, fix_ports, api_port, listed_source, has_own_source }
+    }
+
+    /// The lists of order entry. A host's own address is admitted to the ports of its gateways,
+    /// unless it is blocked. `allow` has the networks of `node.toml`.
+    fn admit(&self, mut rules: AccessRules, allow: &[Ipv4Network]) -> Access {
+        let Some(own) = self.listed_source.filter(|_| self.has_own_source) else {
+            return rules.access(allow);
+        };
+        let own_network = Ipv4Network::new(own, 32).expect("32 bits are a prefix");
+        if let Some(networks) = self.api_port.and_then(|port| rules.ports.get_mut(&port)) {
+            networks.push(own_network);
+        }
+        let allowed = rules.allow.get_or_insert_with(|| allow.to_vec());
+        if allowed.iter().any(|network| network.contains(own)) {
+            return rules.access(allow);
+        }
+        allowed.push(own_network);
+        let mut access = rules.access(allow);
+        access.ports.limit(own, self.fix_ports.iter().copied().chain(self.api_port));
+        access
+    }
+
+    fn are_shut_out(&self, list: &AccessList) -> bool {
+        self.listed_source.is_some_and(|source| !list.permits(source))
     }
 
     /// Whether a network names the venue's machines and no others.
@@ -276,4 +317,60 @@ impl Gateways {
 fn certificate(entry: &OrderEntry) -> Result<Option<Identity>, NodeError> {
     let read = entry.tls.as_ref().map(|tls| identity(&tls.certificate, &tls.key));
     read.transpose().map_err(NodeError::order_entry)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const OWN: Ipv4Addr = Ipv4Addr::new(10, 9, 1, 4);
+
+    fn name(text: &str) -> PortName {
+        PortName::new(text).unwrap()
+    }
+
+    fn networks(text: &str) -> Vec<Ipv4Network> {
+        text.split(' ').map(|network| network.parse().unwrap()).collect()
+    }
+
+    /// The gateways of a host that has joined a cluster without a service address.
+    fn newcomer() -> Gateways {
+        Gateways {
+            addresses: vec![OWN],
+            hosts: vec![OWN],
+            fix_ports: vec![name("ALFA01")],
+            api_port: Some(name("API")),
+            listed_source: Some(OWN),
+            has_own_source: true,
+        }
+    }
+
+    #[test]
+    fn a_host_that_the_lists_do_not_name_reaches_the_ports_of_its_gateways_and_no_others() {
+        let mut rules = AccessRules::default();
+        rules.ports.insert(name("API"), networks("10.9.1.1"));
+        let access = newcomer().admit(rules, &networks("10.9.0.0/24 10.9.1.1"));
+        assert!(!newcomer().are_shut_out(&access.list));
+        let may_log_in = |port| access.ports.permit(name(port), OWN);
+        assert_eq!(["ALFA01", "API", "BETA01"].map(may_log_in), [true, true, false]);
+        assert!(!access.list.permits(Ipv4Addr::new(10, 9, 1, 5)));
+        assert!(access.ports.permit(name("BETA01"), Ipv4Addr::new(10, 9, 0, 7)));
+    }
+
+    #[test]
+    fn a_host_that_the_lists_name_reaches_every_port() {
+        let access = newcomer().admit(AccessRules::default(), &networks("10.9.1.0/24"));
+        assert!(access.ports.permit(name("BETA01"), OWN));
+    }
+
+    #[test]
+    fn a_block_and_a_list_without_the_service_address_shut_the_gateways_out() {
+        let brokers = networks("10.9.0.0/24");
+        let mut rules = AccessRules::default();
+        rules.block = networks("10.9.1.0/24");
+        assert!(newcomer().are_shut_out(&newcomer().admit(rules, &brokers).list));
+
+        let shared = Gateways { has_own_source: false, ..newcomer() };
+        assert!(shared.are_shut_out(&shared.admit(AccessRules::default(), &brokers).list));
+    }
 }
