@@ -22,7 +22,12 @@ groups:
         expr: rialto_health_can_trade == 0 and rialto_health_day_open == 1
         for: 10s
         annotations:
-          summary: "no broker can trade: run rialto doctor"
+          summary: "brokers cannot trade: run rialto doctor"
+      - alert: RialtoGatewayClosed
+        expr: rialto_health_unserved > 0
+        for: 10s
+        annotations:
+          summary: "the leader takes no orders over FIX (1), REST (2) or both (3): {{ $value }}; run rialto doctor"
       - alert: RialtoNoFailover
         expr: rialto_health_can_fail_over == 0 and rialto_replica_quorum > 1
         for: 1m

@@ -46,6 +46,8 @@ struct Contents {
     /// The counters of the program's own [`Rejects`].
     rejects: [u64; 2],
     takes_logins: bool,
+    #[serde(default)]
+    is_cut_off: bool,
 }
 
 impl Contents {
@@ -74,6 +76,7 @@ pub struct Lags {
     readers: Arc<Mutex<Vec<Named>>>,
     rejects: Arc<Mutex<Rejects>>,
     takes_logins: Arc<AtomicBool>,
+    is_cut_off: Arc<AtomicBool>,
 }
 
 /// Whole milliseconds.
@@ -121,12 +124,18 @@ impl Lags {
         self.takes_logins.store(takes_logins, Ordering::Relaxed);
     }
 
+    /// Says whether the program fails to reach order entry.
+    pub fn set_cut_off(&self, is_cut_off: bool) {
+        self.is_cut_off.store(is_cut_off, Ordering::Relaxed);
+    }
+
     fn write(&self, directory: &Path) -> io::Result<()> {
         let mut contents = Contents {
             written: since_boot(),
             readers: BTreeMap::new(),
             rejects: lock(&self.rejects).counters(since_boot()),
             takes_logins: self.takes_logins.load(Ordering::Relaxed),
+            is_cut_off: self.is_cut_off.load(Ordering::Relaxed),
         };
         lock(&self.readers).retain(|(_, freshness)| Arc::strong_count(freshness) > 1);
         for (name, freshness) in &*lock(&self.readers) {
@@ -164,6 +173,14 @@ pub fn availability(directory: &Path, now: Nanos) -> Availability {
         Some(_) => Availability::Starting,
         None => Availability::Absent,
     }
+}
+
+/// Whether the companion with this `directory` takes logins and reaches order entry, at the uptime
+/// `now`.
+#[must_use]
+pub fn serves(directory: &Path, now: Nanos) -> bool {
+    let is_fresh = |it: &Contents| it.age(now) <= READER_LAG.duration();
+    contents(directory).filter(is_fresh).is_some_and(|it| it.takes_logins && !it.is_cut_off)
 }
 
 /// A reader's state at the uptime `now`, from the file in its companion's `directory`.

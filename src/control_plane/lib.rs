@@ -11,6 +11,7 @@ pub mod clients;
 pub mod copies;
 pub mod exposure;
 pub mod files;
+pub mod fix_socket;
 pub mod founding;
 pub mod host_files;
 pub mod lags;

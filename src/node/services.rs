@@ -76,8 +76,10 @@ impl PreparedServices {
     ) -> Result<Self, NodeError> {
         let scrub = Scrub::new(config, booted);
         let certificate = periodic.reload.certificate.clone();
+        let fix_ports = periodic.reload.fix_ports.clone();
+        let counters = &mut booted.counters;
         let upkeep =
-            UpkeepCounters::new(config, &periodic.health, certificate, &mut booted.counters);
+            UpkeepCounters::new(config, &periodic.health, certificate, fix_ports, counters);
         let addresses = Addresses::open(config)?;
         let background = background_parts(booted);
         let shadow = start_shadow.map(|start| ShadowParts {

@@ -62,6 +62,8 @@ pub mod doctor {
     pub const COMPANION_STILL: Deadline = Deadline(30);
     /// A gateway's lag fails the check. After a start or a burst it is behind for a shorter time.
     pub const GATEWAY_LAG: Deadline = Deadline(10);
+    /// A leader serves no FIX or REST. After an election its gateways need a shorter time.
+    pub const GATEWAY_OUTAGE: Deadline = Deadline(10);
     /// A reader that refuses no requests fails without progress. The reporter may build an index.
     pub const BACKGROUND_STUCK: Deadline = Deadline(600);
     /// A step of the calendar may be late by a failover.

@@ -55,6 +55,7 @@ impl Codec {
             commit: report.pause.0,
             term: report.clock.0,
             log_term: report.confirmed.0,
+            commit_term: report.unserved,
             reject_hint: report.path,
             payload_bytes: u32::try_from(size_of::<Payload>()).expect("small"),
             ..Self::envelope(&Packet { from, to: Some(to), body: Body::Survey })
@@ -107,6 +108,7 @@ pub(super) fn read(envelope: &Envelope, bytes: &[u8]) -> Option<Contents<'static
         confirmed: Nanos(envelope.log_term),
         path: envelope.reject_hint,
         reconciled,
+        unserved: envelope.commit_term,
         probes,
         reception: Reception { lost_hosts, naks },
     }))
@@ -126,7 +128,7 @@ mod tests {
         fn a_report_is_read_back_also_with_more_bytes_but_not_cut_or_changed(
             (troubles, companions, pause, settings) in any::<(u32, u32, u64, SettingHashes)>(),
             (id, generation, committed, mark) in any::<(u128, u64, u64, u64)>(),
-            (clock, confirmed, path, reconciled) in any::<(u64, u64, u64, u64)>(),
+            (clock, confirmed, path, reconciled, unserved) in any::<(u64, u64, u64, u64, u64)>(),
             (probes, is_isolated, lost_hosts, naks) in any::<([u64; 2], bool, u64, u64)>(),
             at in 0..size_of::<Envelope>() + size_of::<Payload>() + size_of::<Trailer>(),
         ) {
@@ -139,7 +141,7 @@ mod tests {
             let [pause, clock, confirmed] = [pause, clock, confirmed].map(Nanos);
             let report = Report {
                 fitness, pause, settings, history, clock, confirmed, path, reconciled, probes,
-                reception: Reception { lost_hosts, naks },
+                unserved, reception: Reception { lost_hosts, naks },
             };
             let (from, to, mut bytes) = (NodeId::first(1), NodeId::first(2), Vec::new());
             codec.encode_report(from, to, &report, 0, 77, &mut bytes);

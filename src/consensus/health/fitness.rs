@@ -127,6 +127,8 @@ pub(crate) struct Report {
     pub(crate) path: u64,
     /// The last event of the newest day that its host knows to be reconciled.
     pub(crate) reconciled: u64,
+    /// From a leader: the bits of the protocols that it does not serve.
+    pub(crate) unserved: u64,
     /// The tag of its trading network, or 0, and the [`host_bit`]s of the hosts heard there.
     pub(crate) probes: [u64; 2],
     pub(crate) reception: Reception,

@@ -60,6 +60,7 @@ pub(crate) struct Health {
     /// Until then the verdict of the probes is no reason to hand over.
     overruled_until: Nanos,
     reconciled: u64,
+    unserved: u64,
     probes: [u64; 2],
     reception: Reception,
     hand_overs: u64,
@@ -101,6 +102,8 @@ pub struct Overview {
     pub unknown_voters: u64,
     /// The troubles that the leader has reported.
     pub leader_troubles: Troubles,
+    /// What the leader has passed to [`Node::share_unserved`].
+    pub leader_unserved: u64,
     /// Bit `i` is set if setting `i` differs on any member.
     pub differing_settings: u32,
     /// The lowest host whose settings differ; 0 = none.
@@ -147,9 +150,16 @@ impl<L: FrameLog, C: Control> Node<L, C> {
         };
         let hosts = hash(1, &self.settings.voters) ^ hash(2, &self.settings.learners);
         settings[0] = u32::try_from(hosts >> 32).expect("32 bits") | 1;
-        let Health { reconciled, probes, reception, .. } = self.health;
-        let report =
-            Report { fitness, settings, reconciled, probes, reception, ..Report::default() };
+        let Health { reconciled, unserved, probes, reception, .. } = self.health;
+        let report = Report {
+            fitness,
+            settings,
+            reconciled,
+            unserved,
+            probes,
+            reception,
+            ..Report::default()
+        };
         self.health.own = Some(report);
     }
 
@@ -158,7 +168,9 @@ impl<L: FrameLog, C: Control> Node<L, C> {
     pub fn overview(&self, now: Nanos) -> Overview {
         let leader = self.active_leader(now);
         let troubles = |node| self.report_of(now, node).map(|report| report.fitness.troubles);
+        let leader_report = leader.and_then(|leader| self.report_of(now, leader));
         let mut overview = Overview {
+            leader_unserved: leader_report.map_or(0, |report| report.unserved),
             leader_troubles: leader.and_then(troubles).unwrap_or_default(),
             hand_overs: self.health.hand_overs,
             is_quorum_lost: leader.is_none() && self.is_quorum_lost(now),
@@ -244,6 +256,12 @@ impl<L: FrameLog, C: Control> Node<L, C> {
     pub fn share_reconciled(&mut self, sequence: u64) -> u64 {
         self.health.reconciled = sequence;
         self.health.reports.values().map(|(.., report)| report.reconciled).max().unwrap_or(0)
+    }
+
+    /// Reports the bits of the protocols that this node does not serve. Consensus only passes them
+    /// on: they are no reason for a hand-over.
+    pub const fn share_unserved(&mut self, protocols: u64) {
+        self.health.unserved = protocols;
     }
 
     /// Reports the tag of this host's trading network, and the hosts whose probes it hears there.

@@ -41,6 +41,8 @@ counter_set! {
         unknown_voters,
         /// The bits of the leader's troubles.
         leader_troubles,
+        /// The bits of the protocols that the leader does not serve.
+        leader_unserved,
         /// The bits of the settings that differ on other hosts.
         differing_settings,
         /// The lowest host whose settings differ; 0 = none.
@@ -142,6 +144,7 @@ impl Peers {
         now: Nanos,
     ) {
         node.set_health(self.fitness.get(now), self.settings.get());
+        node.share_unserved(self.fitness.unserved());
         node.set_identity(self.identity.get());
         if self.fitness.confirmed() != Nanos::ZERO {
             self.jump_limit.confirmed = self.fitness.confirmed();
@@ -185,6 +188,7 @@ impl Peers {
             fit_voters: seen.fit_voters,
             unknown_voters: seen.unknown_voters,
             leader_troubles: seen.leader_troubles.0.into(),
+            leader_unserved: seen.leader_unserved,
             differing_settings: seen.differing_settings.into(),
             differing_host: seen.differing_host.into(),
             hand_overs: seen.hand_overs,

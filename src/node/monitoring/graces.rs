@@ -40,6 +40,10 @@ impl FixPorts {
         let names = sessions.filter_map(|session| PortName::new(&session.port));
         *lock(&self.0) = names.map(PortName::upper).collect();
     }
+
+    pub(crate) fn is_empty(&self) -> bool {
+        lock(&self.0).is_empty()
+    }
 }
 
 /// A companion that logs ports in.

@@ -23,7 +23,9 @@ use crate::administration::exchange::ExchangeCounters;
 use crate::administration::reload::ReloadCounters;
 use crate::cluster::{FollowerCounters, LinkCounters, PeerCounters, ReplicaCounters};
 use crate::monitoring::duty::ThreadCounters;
-use crate::monitoring::health::{AnswerCounters, Companions, HealthCounters, UpkeepCounters};
+use crate::monitoring::health::{
+    AnswerCounters, Companions, Gateways, HealthCounters, UpkeepCounters,
+};
 use crate::monitoring::host::HostCounters;
 use crate::monitoring::hot::HotCounters;
 use crate::monitoring::journal::JournalCounters;
@@ -42,6 +44,7 @@ fn sets() -> Vec<(&'static str, Vec<&'static str>)> {
         ("health", [HealthCounters::NAMES, AnswerCounters::NAMES].concat()),
         ("health", [UpkeepCounters::SNAPSHOTS, UpkeepCounters::ARCHIVE].concat()),
         ("health", [UpkeepCounters::CERTIFICATES, Companions::DAYS, Companions::REPORTER].concat()),
+        ("health", Gateways::NAMES.to_vec()),
         ("health", crate::storage::scrub::ScrubCounters::NAMES.to_vec()),
         ("reader.api", rialto_event_store::freshness::Lag::NAMES.to_vec()),
         ("rejects.fix", rialto_runtime::counters::Rejects::NAMES.to_vec()),

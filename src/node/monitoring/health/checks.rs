@@ -16,7 +16,7 @@ use rialto_runtime::counters::CounterReader;
 use rialto_runtime::deadlines::{FITNESS_LEASE, doctor};
 use serde::Serialize;
 
-use self::companions::{companions, copies, readers, reporter};
+use self::companions::{companions, copies, gateways, readers, reporter};
 
 /// Every check: its name, the question that it helps to answer, and its function, which returns
 /// nothing if the check does not apply to the node.
@@ -26,6 +26,7 @@ const CHECKS: &[(&str, Question, Check)] = &[
     ("commits", Question::Now, commits),
     ("day", Question::Now, day),
     ("entry", Question::Now, entry),
+    ("gateways", Question::Now, gateways),
     ("restore", Question::Now, restore),
     ("voters", Question::Failover, failover::voters),
     ("successor", Question::Failover, failover::successor),

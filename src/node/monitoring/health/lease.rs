@@ -20,6 +20,8 @@ pub(crate) struct SharedFitness {
     pub(super) confirmed: Arc<AtomicU64>,
     /// The last event of the newest reconciled day.
     pub(super) reconciled: Arc<AtomicU64>,
+    /// The bits of the protocols that the node does not serve, although it leads.
+    pub(super) unserved: Arc<AtomicU64>,
     /// The tag of the trading network, and the hosts that are heard there.
     probes: Arc<[AtomicU64; 2]>,
 }
@@ -42,6 +44,10 @@ impl SharedFitness {
 
     pub(crate) fn reconciled(&self) -> u64 {
         self.reconciled.load(Ordering::Relaxed)
+    }
+
+    pub(crate) fn unserved(&self) -> u64 {
+        self.unserved.load(Ordering::Relaxed)
     }
 
     pub(crate) fn probes(&self) -> [u64; 2] {

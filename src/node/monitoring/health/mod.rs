@@ -7,6 +7,7 @@
 
 pub mod checks;
 mod file_system;
+mod gateways;
 mod lease;
 mod reachability;
 mod services;
@@ -20,6 +21,9 @@ use std::time::{Duration, Instant};
 
 use checks::{Diagnosis, Facts};
 pub use file_system::check_file_system;
+#[cfg(test)]
+pub(crate) use gateways::Gateways;
+use gateways::Outages;
 pub(crate) use lease::SharedFitness;
 use reachability::{Reachability, Verdict};
 use rialto_config::venue::Program;
@@ -70,6 +74,8 @@ counter_set! {
         lags,
         /// Companions that end again and again, or hang.
         companions_failing,
+        /// The bits of the protocols that this node has not served for a while, although it leads.
+        unserved,
         /// Whether a trading day is open.
         day_open,
         /// Whether new orders of all firms are refused.
@@ -156,6 +162,7 @@ impl Health {
             commands: booted.commands.clone(),
             progress: BTreeMap::new(),
             commit: (Position::FIRST, Instant::now()),
+            outages: Outages::default(),
             logged: Troubles::NONE,
             logged_hanging: None,
             published: [HealthCounters::NAMES, AnswerCounters::NAMES]
@@ -231,6 +238,7 @@ struct Watchdog {
     progress: BTreeMap<String, (u64, u32)>,
     /// The commit position, and when it was first seen.
     commit: (Position, Instant),
+    outages: Outages,
     /// The troubles that the log has last been told of.
     logged: Troubles,
     /// What was hanging then. A thread may be seen to hang a moment before its disk.
@@ -276,6 +284,9 @@ impl Watchdog {
         let expiry = steady_time().after(Nanos::from_secs(FITNESS_LEASE.seconds()));
         self.fitness.renew(Fitness { troubles, companions, is_isolated }, expiry);
         self.fitness.reconciled.store(facts.get("health.reconciled_event"), Ordering::Relaxed);
+        let closed = if facts.leads() { facts.get("health.closed_gateways") } else { 0 };
+        let unserved = self.outages.advance(closed, INTERVAL);
+        self.fitness.unserved.store(unserved, Ordering::Relaxed);
         lock(&self.inputs).refuses_jump = facts.get("replica.refuses_jump") != 0;
         // Consensus knows this one first, and adds it by itself.
         let troubles = troubles.with(Troubles::CLOCK, facts.get("replica.wrong_clock") != 0);
@@ -301,6 +312,7 @@ impl Watchdog {
             disk_low: troubles.has(Troubles::DISK_LOW).into(),
             lags: lags.into(),
             companions_failing: failing.count() as u64,
+            unserved,
             day_open: day_open.into(),
             entry_refused: seen.refuses_orders.into(),
             commit_age_ms: u64::try_from(self.commit.1.elapsed().as_millis()).unwrap_or(u64::MAX),

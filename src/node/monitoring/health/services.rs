@@ -2,19 +2,21 @@
 //! status and the lags that they write into their directories.
 
 use std::collections::BTreeMap;
-use std::io::{ErrorKind, Read as _};
-use std::net::{Shutdown, SocketAddr, TcpStream};
+use std::io::{self, ErrorKind, Read as _};
+use std::net::{Shutdown, SocketAddr};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
 use rialto_config::venue::{Endpoint, Program, Venue};
+use rialto_control_plane::fix_socket::at_socket;
 use rialto_control_plane::lags::{self, READERS};
 use rialto_event_store::freshness::Lag;
 use rialto_runtime::counters::{CounterBlock, CounterFile, Rejects};
 use rialto_runtime::deadlines::{COMPANION_PROGRESS, COMPANION_SILENCE, READER_LAG};
 use rialto_runtime::sys::clock::since_boot;
+use socket2::{Domain, SockAddr, Socket, Type};
 use tracing::warn;
 
 use crate::NodeError;
@@ -75,10 +77,11 @@ impl Companions {
         &["reconciled_s", "reconcile_failing_s", "supervision_alerts", "reconciled_event"];
 
     pub(super) fn new(venue: &Venue, is_cluster: bool, counters: &mut CounterFile) -> Self {
+        let tcp = |at| Server::Tcp(venue.own(at).into());
         let servers = [
-            (Program::Fix, Endpoint::Fix),
-            (Program::Api, if is_cluster { Endpoint::ApiPrivate } else { Endpoint::Api }),
-            (Program::Desk, Endpoint::Desk),
+            (Program::Fix, Server::FixSocket(venue.state(Program::Fix))),
+            (Program::Api, tcp(if is_cluster { Endpoint::ApiPrivate } else { Endpoint::Api })),
+            (Program::Desk, tcp(Endpoint::Desk)),
         ];
         let servers = servers.into_iter().filter(|(program, _)| venue.runs(*program));
         let reconciles = venue.reporter.reconciles.then_some((Program::Reporter, Self::REPORTER));
@@ -88,8 +91,7 @@ impl Companions {
                 (venue.status_file(program), names, counters.block("health", names))
             });
         let statuses = statuses.collect();
-        let probes: Vec<_> =
-            servers.map(|(program, at)| Probe::new(program, venue.own(at).into())).collect();
+        let probes: Vec<_> = servers.map(|(program, server)| Probe::new(program, server)).collect();
         let readers = READERS.into_iter().filter(|(_, program)| venue.runs(*program));
         let readers = readers.map(|(name, program)| {
             let probe = probes.iter().find(|probe| probe.program == program);
@@ -157,13 +159,43 @@ pub(crate) fn read_status(path: &Path) -> Option<BTreeMap<String, u64>> {
     serde_json::from_reader(std::fs::File::open(path).ok()?.take(STATUS_BYTES_MAX)).ok()
 }
 
+/// Where a companion listens, also while its host does not lead.
+#[derive(Debug)]
+enum Server {
+    Tcp(SocketAddr),
+    /// The Unix socket in this state directory of the FIX gateway.
+    FixSocket(PathBuf),
+}
+
+impl Server {
+    /// A non-blocking connection.
+    fn connect(&self) -> io::Result<Socket> {
+        let connect = |address: SockAddr| {
+            let socket = Socket::new(address.domain(), Type::STREAM, None)?;
+            if address.domain() == Domain::UNIX {
+                // Such a connect completes or fails at once.
+                socket.set_nonblocking(true)?;
+                socket.connect(&address)?;
+            } else {
+                socket.connect_timeout(&address, CONNECT_TIMEOUT)?;
+                socket.set_nonblocking(true)?;
+            }
+            Ok(socket)
+        };
+        match self {
+            Self::Tcp(address) => connect((*address).into()),
+            Self::FixSocket(state) => at_socket(state, |path| connect(SockAddr::unix(path)?)),
+        }
+    }
+}
+
 /// Connects and hangs up, which works for every protocol. The kernel accepts connections also for a
 /// process that is paused or deadlocked, but only a server that runs closes them.
 #[derive(Debug)]
 struct Probe {
     program: Program,
-    address: SocketAddr,
-    waiting: Option<TcpStream>,
+    server: Server,
+    waiting: Option<Socket>,
     /// Rounds of a second since the last answer. Unlike time, they leave out a pause of the host.
     rounds: u64,
     hangs: Arc<AtomicBool>,
@@ -173,9 +205,9 @@ struct Probe {
 }
 
 impl Probe {
-    fn new(program: Program, address: SocketAddr) -> Self {
+    fn new(program: Program, server: Server) -> Self {
         let (hangs, catches_up) = Default::default();
-        Self { program, address, waiting: None, rounds: 0, hangs, catches_up }
+        Self { program, server, waiting: None, rounds: 0, hangs, catches_up }
     }
 
     fn poll(&mut self) {
@@ -200,28 +232,28 @@ impl Probe {
         if self.rounds < PROBE_EVERY {
             return false;
         }
-        let connected = TcpStream::connect_timeout(&self.address, CONNECT_TIMEOUT);
-        let sent = connected.and_then(|stream| {
-            stream.set_nonblocking(true)?;
+        let sent = self.server.connect().and_then(|stream| {
             stream.shutdown(Shutdown::Write)?;
             self.waiting = Some(stream);
             Ok(())
         });
         // A server that has ended does not hang, and its restarts are counted elsewhere.
-        sent.is_err_and(|why| why.kind() != ErrorKind::TimedOut)
+        sent.is_err_and(|why| !matches!(why.kind(), ErrorKind::TimedOut | ErrorKind::WouldBlock))
     }
 }
 
 #[cfg(test)]
 mod tests {
     use std::net::TcpListener;
+    use std::os::unix::net::UnixListener;
 
     use super::*;
 
     #[test]
     fn a_server_hangs_while_it_accepts_nothing_and_not_after_its_end() {
-        let server = TcpListener::bind("127.0.0.1:0").unwrap();
-        let mut probe = Probe::new(Program::Fix, server.local_addr().unwrap());
+        let state = tempfile::tempdir().unwrap();
+        let server = at_socket(state.path(), |path| UnixListener::bind(path)).unwrap();
+        let mut probe = Probe::new(Program::Fix, Server::FixSocket(state.path().to_owned()));
         let mut hangs_after = |rounds| {
             (0..rounds).for_each(|_| probe.poll());
             probe.hangs.load(Ordering::Relaxed)
@@ -237,7 +269,7 @@ mod tests {
     #[test]
     fn a_server_that_accepts_nothing_does_not_hang_while_it_catches_up() {
         let server = TcpListener::bind("127.0.0.1:0").unwrap();
-        let mut probe = Probe::new(Program::Api, server.local_addr().unwrap());
+        let mut probe = Probe::new(Program::Api, Server::Tcp(server.local_addr().unwrap()));
         for round in 0..100 {
             probe.catches_up.fetch_or(round <= 50, Ordering::Relaxed);
             probe.poll();

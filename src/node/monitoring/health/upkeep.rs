@@ -19,8 +19,10 @@ use x509_cert::Certificate;
 use x509_cert::der::Decode as _;
 
 use super::Health;
+use super::gateways::Gateways;
 use super::services::Companions;
 use crate::NodeError;
+use crate::monitoring::graces::FixPorts;
 use crate::ticker::Ticker;
 
 const ROUND: Duration = Duration::from_secs(1);
@@ -35,6 +37,7 @@ pub(crate) struct UpkeepCounters {
     /// With the files that API server and FIX gateway would read if they were restarted.
     certificates: Option<(Vec<PathBuf>, CounterBlock)>,
     pub(crate) companions: Companions,
+    gateways: Option<Gateways>,
     renewed: RenewedCertificate,
 }
 
@@ -67,6 +70,7 @@ impl UpkeepCounters {
         config: &Config,
         health: &Health,
         renewed: RenewedCertificate,
+        fix_ports: FixPorts,
         counters: &mut CounterFile,
     ) -> Self {
         let venue = config.venue();
@@ -75,6 +79,7 @@ impl UpkeepCounters {
         for (_, hangs) in companions.hanging() {
             health.watch(hangs);
         }
+        let gateways = Gateways::new(config, fix_ports, counters);
         let mut block = |names| counters.block("health", names);
         let every = config.snapshots().every_commands;
         let snapshots = Snapshots::new(&config.snapshots().directory);
@@ -88,6 +93,7 @@ impl UpkeepCounters {
             certificates: (renewed.expiry().is_some() || !reloaded.is_empty())
                 .then(|| (reloaded, block(Self::CERTIFICATES))),
             companions,
+            gateways,
             renewed,
         }
     }
@@ -133,6 +139,9 @@ impl UpkeepCounters {
         let mut round = 0_u64;
         threads.push(Ticker::start("upkeep", ROUND, move || {
             self.companions.poll();
+            if let Some(gateways) = &mut self.gateways {
+                gateways.poll();
+            }
             // A new reader each time shares no lock with a stage, and keeps no old segment.
             if round.is_multiple_of(FILES_EVERY)
                 && let Ok(mut commands) = Reader::open(&directory)

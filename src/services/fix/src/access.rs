@@ -20,6 +20,9 @@ use tokio::task::spawn_blocking;
 /// How long a password that the node has refused is not submitted again. A broker that retries an
 /// old one would make the node back off from the new one too.
 const REFUSAL_MEMORY: Duration = Duration::from_secs(20);
+/// How long a login that has not reached order entry counts, unless a later one has. A broker that
+/// is locked out tries again within this time.
+const OUTAGE_MEMORY: Duration = Duration::from_mins(1);
 
 /// Identifies a port's secret in the event log; `None` while the port is not defined.
 pub(crate) type Verifier = Option<[u8; 32]>;
@@ -42,6 +45,8 @@ struct AccessState {
     /// Whether the node has accepted `secret` under this verifier.
     is_confirmed: bool,
     refused: Option<RefusedSecret>,
+    /// The time of the last login, if order entry has not answered it.
+    unanswered_at: Option<Instant>,
 }
 
 /// The last secret that the node has refused.
@@ -163,6 +168,7 @@ impl Access {
             SessionClient::login_by(Protocol::Soup, exchange, credentials, none, 0, ANSWER_MAX)
         });
         let login = login.await.map_err(|error| Denial::Unverified(error.to_string()))?;
+        self.note_answer(login.as_ref().map(|_| ()));
         let verdict = verdict(login.as_ref().map(|_| ()));
         self.learn(&password, verifier, &verdict);
         match verdict {
@@ -198,9 +204,24 @@ impl Access {
         verifier: Verifier,
         login: Result<(), &ClientError>,
     ) {
+        self.note_answer(login);
         if !lock(&self.state).is_confirmed {
             self.learn(secret, verifier, &verdict(login));
         }
+    }
+
+    /// A refusal is an answer too, so a broker with a wrong password raises no alarm.
+    fn note_answer(&self, login: Result<(), &ClientError>) {
+        let is_answered = matches!(
+            login,
+            Ok(()) | Err(ClientError::Refused(_) | ClientError::RefusedBecause(..))
+        );
+        lock(&self.state).unanswered_at = (!is_answered).then(Instant::now);
+    }
+
+    /// Whether the gateway has lately failed to reach order entry for this port.
+    pub(crate) fn is_cut_off(&self) -> bool {
+        lock(&self.state).unanswered_at.is_some_and(|at| at.elapsed() < OUTAGE_MEMORY)
     }
 
     /// The secret to log in with, if the port takes orders.

@@ -1,11 +1,11 @@
 //! `rialto fix logout`, and the socket in the state directory at which the gateway takes it.
 //!
-//! The command sends a `CompID` and closes its side. The answer is `ok`, or an error as text.
+//! The command sends a `CompID` and closes its side. The answer is `ok`, or an error as text. The
+//! node of a venue sends nothing, to see that the gateway does not hang.
 
-use std::fs::{self, File, Permissions};
+use std::fs::{self, Permissions};
 use std::io::{self, Read as _, Write as _};
 use std::net::Shutdown;
-use std::os::fd::AsRawFd as _;
 use std::os::unix::fs::PermissionsExt as _;
 use std::os::unix::net::UnixStream;
 use std::path::{Path, PathBuf};
@@ -13,6 +13,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use rialto_config::Config;
+use rialto_control_plane::fix_socket::{SOCKET, at_socket};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::UnixListener;
 use tokio::time::{sleep, timeout};
@@ -22,7 +23,6 @@ use crate::gateway::Gateway;
 use crate::journal::OWNER_ONLY;
 use crate::serve::default_state;
 
-const SOCKET: &str = "control.sock";
 const DONE: &str = "ok";
 /// Time limit for a request and its answer.
 const TIMEOUT: Duration = Duration::from_secs(10);
@@ -43,12 +43,6 @@ pub(crate) struct Args {
     /// The state directory of a separate gateway, as given to `rialto fix serve`.
     #[arg(long, value_name = "DIRECTORY")]
     state: Option<PathBuf>,
-}
-
-/// Calls `action` with a short path of the socket: that of a socket may have only 107 bytes.
-fn at_socket<T>(state: &Path, action: impl FnOnce(&str) -> io::Result<T>) -> io::Result<T> {
-    let directory = File::open(state)?;
-    action(&format!("/proc/self/fd/{}/{SOCKET}", directory.as_raw_fd()))
 }
 
 pub(crate) fn run(Args { comp_id, config, state }: &Args) -> Result<(), Failure> {

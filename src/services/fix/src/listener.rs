@@ -3,14 +3,19 @@
 //!
 //! Pending logons are limited in total and per address, so that a logon storm from one address does
 //! not delay other brokers.
+//!
+//! A venue's gateway listens only while its host leads. Some engines, such as `QuickFIX/J`, return
+//! to their first host after each connect that succeeds, and would never get past a follower.
 
 use std::collections::HashMap;
+use std::convert::Infallible;
 use std::io;
-use std::net::IpAddr;
+use std::net::{IpAddr, SocketAddr};
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
 use rialto_runtime::sync::lock;
+use rialto_runtime::sys::listener::{check_free, listen};
 use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWrite, AsyncWriteExt as _};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::time::{sleep, timeout};
@@ -23,8 +28,8 @@ use crate::fields::text;
 use crate::gateway::Gateway;
 use crate::protocol::SessionIdentity;
 use crate::session::{Logon, Session};
-use crate::tag;
 use crate::wire::{Framed, Inbound, next_frame};
+use crate::{Failure, tag};
 
 /// Limit on connections whose Logon has not been accepted yet.
 const PENDING_LOGONS_MAX: usize = 256;
@@ -40,6 +45,21 @@ const CLOSE_TIMEOUT: Duration = Duration::from_secs(1);
 const ACCEPT_BACKOFF: Duration = Duration::from_millis(50);
 /// Least time between two warnings of refused connections, which anybody can cause.
 const WARNING_PAUSE: Duration = Duration::from_secs(10);
+/// Interval between two checks whether this host leads.
+const ROLE_POLL: Duration = Duration::from_millis(20);
+/// Interval at which a follower checks that it could listen.
+const PORT_CHECK_INTERVAL: Duration = Duration::from_secs(1);
+
+/// Listens at the gateway's address.
+pub(crate) fn bind(address: SocketAddr) -> Result<TcpListener, Failure> {
+    let socket = listen(address).and_then(TcpListener::from_std);
+    socket.map_err(|source| Failure::Listen { address, source })
+}
+
+/// Checks that no other program listens at the gateway's address.
+pub(crate) fn check_port(address: SocketAddr) -> Result<(), Failure> {
+    check_free(address).map_err(|source| Failure::Listen { address, source })
+}
 
 pub(crate) struct Listener {
     tls: Option<TlsAcceptor>,
@@ -93,8 +113,37 @@ impl Listener {
         Self { tls, gateway, pending_logons: Mutex::default() }
     }
 
+    /// Listens at `address` whenever the gateway serves; `socket` does so already. Returns if
+    /// another program takes the address, so that a follower is unfit before it has to lead.
+    pub(crate) async fn run(
+        self: Arc<Self>,
+        address: SocketAddr,
+        mut socket: Option<TcpListener>,
+    ) -> Result<Infallible, Failure> {
+        loop {
+            self.await_lead(address).await?;
+            let socket = socket.take().map_or_else(|| bind(address), Ok)?;
+            tokio::select! {
+                () = self.accept(&socket) => {}
+                () = async { while self.gateway.serves() { sleep(ROLE_POLL).await } } => {}
+            }
+        }
+    }
+
+    async fn await_lead(&self, address: SocketAddr) -> Result<(), Failure> {
+        let mut checked = Instant::now();
+        while !self.gateway.serves() {
+            if checked.elapsed() >= PORT_CHECK_INTERVAL {
+                check_port(address)?;
+                checked = Instant::now();
+            }
+            sleep(ROLE_POLL).await;
+        }
+        Ok(())
+    }
+
     /// Accepts connections, and never returns.
-    pub(crate) async fn run(self: Arc<Self>, socket: TcpListener) {
+    async fn accept(self: &Arc<Self>, socket: &TcpListener) {
         let mut quiet_until = Instant::now();
         loop {
             let (stream, peer) = match socket.accept().await {
@@ -106,14 +155,9 @@ impl Listener {
                 }
             };
             let address = peer.ip().to_canonical();
-            if !self.gateway.serves() {
-                // At once, so that the broker tries its next address.
-                continue;
-            }
             let is_allowed = self.gateway.allows(address);
             if !is_allowed || !lock(&self.pending_logons).try_add(address) {
-                let is_counted = !self.may_be_probe(&stream);
-                COUNTS.refused_connections.add(usize::from(is_counted));
+                COUNTS.refused_connections.add(1);
                 let why = if is_allowed {
                     "too many pending logons"
                 } else if self.gateway.options.access.blocks(address) {
@@ -121,7 +165,7 @@ impl Listener {
                 } else {
                     "not in an allowlist"
                 };
-                if is_counted && Instant::now() >= quiet_until {
+                if Instant::now() >= quiet_until {
                     quiet_until = Instant::now() + WARNING_PAUSE;
                     tracing::warn!("connection from {address} closed: {why}");
                 } else {
@@ -129,23 +173,11 @@ impl Listener {
                 }
                 continue;
             }
-            tokio::spawn(Arc::clone(&self).serve(stream, address));
+            tokio::spawn(Arc::clone(self).serve(stream, address));
         }
-    }
-
-    /// The node of a venue connects every few seconds and hangs up, to see that the gateway runs.
-    fn may_be_probe(&self, stream: &TcpStream) -> bool {
-        let ends = stream.peer_addr().ok().zip(stream.local_addr().ok());
-        self.gateway.options.host.is_some()
-            && ends.is_some_and(|(peer, own)| peer.ip().is_loopback() || peer.ip() == own.ip())
     }
 
     async fn serve(self: Arc<Self>, stream: TcpStream, address: IpAddr) {
-        if self.may_be_probe(&stream)
-            && !matches!(timeout(LOGON_TIMEOUT, stream.peek(&mut [0])).await, Ok(Ok(1)))
-        {
-            return lock(&self.pending_logons).remove(address);
-        }
         if let Err(why) = self.connect(stream, address).await {
             COUNTS.refused_logons.add(1);
             tracing::info!("logon from {address} failed: {why}");

@@ -17,7 +17,6 @@ use rialto_control_plane::clients::ClientAccess;
 use rialto_control_plane::lags::Lags;
 use rialto_control_plane::registry::GRANT_VARIABLE;
 use rialto_control_plane::{ControlPlane, signals};
-use rialto_runtime::sys::listener::{check_free, listen};
 use rialto_runtime::sys::owner::become_owner;
 use rialto_runtime::sys::process::{execute_again, raise_file_limit};
 use rialto_runtime::sys::scheduling::prefer_short_slices;
@@ -28,7 +27,7 @@ use tokio::time::{sleep, timeout};
 
 use crate::counters::Files;
 use crate::gateway::{Gateway, Options};
-use crate::listener::Listener;
+use crate::listener::{Listener, bind, check_port};
 use crate::log_follower::Exit;
 use crate::rules::dictionaries;
 use crate::takeover::Host;
@@ -150,21 +149,19 @@ async fn serve(
     // Bind before the log is read, so that an address in use is reported at once.
     let address = venue.map_or(DEFAULT_LISTEN, |venue| venue.listen(Endpoint::Fix));
     let address = args.listen.unwrap_or(address.into());
-    let refused = |source| Failure::Listen { address, source };
-    let bind = || listen(address).and_then(TcpListener::from_std).map_err(refused);
-    check_free(address).map_err(refused)?;
+    check_port(address)?;
     // A venue's broker has other addresses to try, and must not wait in this one's backlog.
-    let socket = venue.is_none().then(bind).transpose()?;
+    let socket = venue.is_none().then(|| bind(address)).transpose()?;
     let mut counter_files = Files::create(&options.state, config.node().id).map_err(in_state)?;
     // Preload the dictionaries; otherwise the first invalid message would wait for them.
     thread::Builder::new().name("dictionaries".to_owned()).spawn(dictionaries)?;
 
-    let gateway = Gateway::start(options, configured, Arc::clone(&stop), exits).await?;
+    let gateway = Gateway::start(options, configured, Arc::clone(&stop), exits.clone()).await?;
     let socket = match socket {
-        Some(socket) => socket,
-        None => bind()?,
+        None if gateway.serves() => Some(bind(address)?),
+        socket => socket,
     };
-    let address = socket.local_addr()?;
+    let address = socket.as_ref().map_or(Ok(address), TcpListener::local_addr)?;
     tokio::spawn(control::serve(control::bind(&gateway.options.state)?, Arc::clone(&gateway)));
     let started = Instant::now();
     while gateway.sessions().iter().any(|session| session.awaits_login())
@@ -173,7 +170,11 @@ async fn serve(
         sleep(POLL_INTERVAL).await;
     }
     let scheme = if tls.is_some() { "fixs" } else { "fix" };
-    let accepting = tokio::spawn(Arc::new(Listener::new(tls, Arc::clone(&gateway))).run(socket));
+    let listener = Arc::new(Listener::new(tls, Arc::clone(&gateway)));
+    let accepting = tokio::spawn(async move {
+        let Err(failure) = listener.run(address, socket).await;
+        let _exiting_already = exits.send(failure.into());
+    });
     tokio::spawn(reload_on(is_reload_due, Arc::clone(&gateway), certificate));
     // A closed standard output must not stop the gateway.
     let _ = writeln!(io::stdout(), "ready {scheme}://{address}");
@@ -210,8 +211,10 @@ async fn await_exit(
         // Once it has caught up, its sessions can log on again even while it is behind.
         takes_logons = gateway.serves() && (takes_logons || gateway.has_caught_up());
         gateway.options.lags.set_takes_logins(takes_logons);
+        let sessions = gateway.sessions();
+        gateway.options.lags.set_cut_off(sessions.iter().any(|it| it.access.is_cut_off()));
         gateway.options.access.refresh();
-        counter_files.publish(&gateway.sessions());
+        counter_files.publish(&sessions);
         let requested = timeout(POLL_INTERVAL, exit_requests.recv()).await;
         if gateway.stop.load(Ordering::Relaxed) {
             return Exit::Requested;

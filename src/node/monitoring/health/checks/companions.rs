@@ -7,6 +7,20 @@ use rialto_runtime::counters::Verdict;
 use rialto_runtime::deadlines::{BACKGROUND_LAG, doctor};
 
 use super::{Facts, Outcome, failed, ok, span, warning};
+use crate::monitoring::health::gateways::{FIX, REST};
+
+pub(super) fn gateways(facts: &Facts) -> Option<Outcome> {
+    let counter = if facts.leads() { "health.unserved" } else { "replica.leader_unserved" };
+    let protocols = match facts.get(counter) & (FIX | REST) {
+        0 => return None,
+        FIX => "FIX",
+        REST => "REST",
+        _ => "FIX and REST",
+    };
+    let remedy = "run `rialto doctor` on the leader's host, and read its log. If only that host \
+                  has the fault, run `rialto cluster transfer`";
+    Some(failed(format!("the node that serves takes no orders over {protocols}"), remedy))
+}
 
 pub(super) fn companions(facts: &Facts) -> Option<Outcome> {
     let get = |program: Program, name| facts.get(&format!("companion.{}.{name}", program.name()));

@@ -37,6 +37,12 @@ pub(super) fn rejects(facts: &Facts) -> Option<Outcome> {
 }
 
 pub(super) fn access(facts: &Facts) -> Option<Outcome> {
+    if facts.is("access.shuts_out_host") {
+        let text = "the access lists keep this host's FIX gateway and API from order entry";
+        let remedy = "order_entry.allow, or `allow` of the access file, must have the address of \
+                      order entry, and `block` must not";
+        return Some(failed(text, remedy));
+    }
     if facts.get("access.invalid") != 0 {
         let text = "the access file is invalid: the old lists apply, and a restart would fail";
         return Some(warning(text, "`rialto config check` names the fault"));

@@ -52,6 +52,8 @@ fn each_fact_changes_the_answer_that_depends_on_it() {
         ("replica.leader_troubles", 1, "true true leader:Warning"),
         ("replica.leader_troubles", 4, "false true leader:Warning commits:Failed"),
         ("replica.leader_troubles", 32, "false true leader:Warning link:Failed"),
+        ("replica.leader_unserved", 2, "false true gateways:Failed"),
+        ("access.shuts_out_host", 1, "true false access:Failed"),
         ("health.commit_age_ms", 6_000, "false true commits:Failed"),
         ("health.day_open", 0, "false true day:Failed"),
         ("health.entry_refused", 1, "false true entry:Failed"),

@@ -96,6 +96,12 @@ impl App {
             && state.term().horizon <= millis(real_time())
     }
 
+    /// Whether a trading day is open, and this server has a port that is not logged in.
+    pub(crate) fn is_cut_off(&self) -> bool {
+        self.order_queue.as_ref().is_some_and(|queue| !queue.is_up())
+            && self.market.read().view().day().is_some_and(|day| !day.is_over)
+    }
+
     /// Counts an order or a replace against its account's shares.
     pub(crate) fn claim(
         &self,

@@ -1,14 +1,13 @@
 //! Sessions move with the leader of a venue of three hosts.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::io::Read as _;
 use std::iter::repeat_with;
-use std::net::TcpStream;
+use std::net::{TcpListener, TcpStream};
 use std::time::Instant;
 
 use rialto_config::venue::Endpoint;
 use rialto_site::fix::buy;
-use rialto_site::{SOON, Venue, eventually, wait_for};
+use rialto_site::{Venue, eventually, must_say, wait_for};
 
 use crate::client::{Client, value};
 use crate::log::facts;
@@ -113,9 +112,20 @@ fn a_session_follows_a_hand_over_and_returns_to_a_host_with_a_stale_journal() {
         assert_eq!(dealer.repeats, 0);
     }
 
-    // The others turn a broker away before it has said a word.
-    let follower = venue.address(venue.followers()[0], Endpoint::Fix);
-    let mut stream = wait_for("the gateway listens", || TcpStream::connect(follower).ok());
-    stream.set_read_timeout(Some(SOON)).unwrap();
-    assert_eq!(stream.read(&mut [0]).unwrap(), 0);
+    // Some engines return to their first host after each connect that succeeds.
+    for follower in venue.followers() {
+        let address = venue.address(follower, Endpoint::Fix);
+        eventually("a follower refuses", || TcpStream::connect(address).is_err());
+    }
+}
+
+#[test]
+fn a_follower_notices_that_another_program_has_taken_the_port_of_fix() {
+    let venue = Venue::start(&plan(3));
+    let follower = venue.followers()[0];
+    let address = venue.address(follower, Endpoint::Fix);
+    eventually("its gateway runs", || venue.directory(follower).join("fix/control.sock").exists());
+    let _squatter = wait_for("the port is free", || TcpListener::bind(address).ok());
+    eventually("the gateway ends", || venue.counter(follower, "companion.fix.restarts") > Some(0));
+    must_say(&venue.log_text(follower), &[&format!("cannot listen on {address}")]);
 }

@@ -214,4 +214,29 @@ mod long {
         eventually("it is noticed", || venue.log_text(1).contains("a companion hangs"));
         eventually("it serves again", || venue.log_text(1).matches("ready http").count() == 2);
     }
+
+    #[test]
+    fn a_leader_that_serves_no_fix_and_rest_fails_every_doctor_and_keeps_the_lead() {
+        rialto_site::keep_users_deadlines();
+        let plan = VenuePlan::new(3).only(&[Program::Fix, Program::Api, Program::Link]);
+        let venue = Venue::start(&plan.settings("cluster.election_ms = 2000"));
+        let leader = venue.leader();
+        let file = venue.directory(leader).join("access/access.toml");
+        fs::write(&file, "block = ['127.0.0.0/8']").unwrap();
+        let fails = |host| {
+            let (is_ok, said) = venue.run(host, &["doctor"]);
+            !is_ok && said.contains("takes no orders over FIX and REST")
+        };
+        for host in 1..=3 {
+            eventually("the doctor fails", || fails(host));
+        }
+        assert_eq!(venue.counter(leader, "health.unserved"), Some(3));
+        assert_eq!(venue.counter(leader, "health.troubles"), Some(0));
+        assert_eq!(venue.leader(), leader);
+
+        fs::write(&file, "").unwrap();
+        for host in 1..=3 {
+            eventually("brokers can trade", || venue.counter(host, "health.can_trade") == Some(1));
+        }
+    }
 }

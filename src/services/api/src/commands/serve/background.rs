@@ -111,6 +111,7 @@ pub(super) fn check_lead(app: &App, leadership: &Leadership) {
     let logged_term = app.market.read().logged_term;
     let leads = leadership.leads(logged_term);
     app.lags.set_takes_logins(leads);
+    app.lags.set_cut_off(leads && app.is_cut_off());
     let has_changed = app.leads.swap(leads, Ordering::Relaxed) != leads;
     if !has_changed || app.relay.is_none() {
         return;
