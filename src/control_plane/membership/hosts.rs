@@ -5,6 +5,7 @@ use std::io::{self, ErrorKind};
 use std::net::SocketAddrV4;
 
 use rialto_config::Config;
+use rialto_config::venue::{Endpoint, Venue};
 use rialto_protocol::types::stored;
 use serde::{Deserialize, Serialize};
 
@@ -67,6 +68,31 @@ impl Hosts {
     #[must_use]
     pub fn address(&self, host: u32) -> Option<SocketAddrV4> {
         self.all().find(|(other, ..)| *other == host).map(|(_, address, _)| address)
+    }
+
+    /// The addresses at which brokers reach an endpoint, as `rialto client --connect` takes them:
+    /// the service address, or else each voter's own. `at` is the address for this host.
+    #[must_use]
+    pub fn for_brokers(&self, venue: &Venue, at: SocketAddrV4) -> String {
+        if !venue.needs_list_of_hosts() || *at.ip() != venue.host_address {
+            return at.to_string();
+        }
+        let each = self.members.iter().map(|it| format!("{}:{}", it.address.ip(), at.port()));
+        each.collect::<Vec<_>>().join(",")
+    }
+
+    /// For a cluster without a service address, lines that say which lists brokers need.
+    #[must_use]
+    pub fn lists_of_brokers(&self, venue: &Venue) -> Option<String> {
+        let list = |at| self.for_brokers(venue, venue.public(at));
+        venue.needs_list_of_hosts().then(|| {
+            format!(
+                "brokers try each of these addresses:\n  OUCH  {}\n  FIX   {}\n  API   {}",
+                list(Endpoint::OrderEntry),
+                list(Endpoint::Fix),
+                list(Endpoint::Api)
+            )
+        })
     }
 
     /// The number of voters that a leader needs before it serves.

@@ -3,4 +3,5 @@
 pub(crate) mod admission;
 pub mod hosts;
 pub mod joining;
+pub mod removal;
 pub mod token;

@@ -180,8 +180,7 @@ impl Server {
             Signed::Node(request) | Signed::Bare(request) => request,
             Signed::Hosts(new) => {
                 let no_list = || Refusal::other("this node keeps no list of hosts");
-                self.hosts.as_ref().ok_or_else(no_list)?.adopt(&new)?;
-                return Ok(String::new());
+                return self.hosts.as_ref().ok_or_else(no_list)?.exchange(&new);
             }
         };
         match (request, &self.hosts) {

@@ -11,13 +11,14 @@ use rialto_config::Config;
 use rialto_event_store::NodeCounters;
 use rialto_runtime::agent::real_time;
 use rialto_runtime::sync::lock;
-use tracing::info;
+use tracing::{info, warn};
 
 use super::client::ask_host;
 use super::message::{Request, Signed};
 use super::queue::{Queue, REPLY_TIMEOUT, Reply};
 use crate::error::{Cause, Refusal};
 use crate::membership::hosts::Hosts;
+use crate::membership::removal::{REMOVED, REMOVED_REMEDY, set_removed, was_removed};
 use crate::role::Role;
 
 /// Interval between two checks whether the node knows all listed hosts.
@@ -61,7 +62,7 @@ impl HostList {
         spawn(move || maintained.maintain()).map(|()| Some(list))
     }
 
-    pub(super) fn add(&self, host: u32, address: SocketAddrV4, votes: bool) -> Reply {
+    pub(super) fn add(self: &Arc<Self>, host: u32, address: SocketAddrV4, votes: bool) -> Reply {
         self.change(|hosts| {
             *hosts = hosts.with(host, address, votes)?;
             let joined = self.counters.read(["replica.voters"]).and_then(|[it]| it).unwrap_or(0);
@@ -75,7 +76,7 @@ impl HostList {
         })
     }
 
-    pub(super) fn remove(&self, host: u32) -> Reply {
+    pub(super) fn remove(self: &Arc<Self>, host: u32) -> Reply {
         self.change(|hosts| {
             let is_listed = hosts.address(host).is_some();
             *hosts = hosts.without(host);
@@ -93,7 +94,7 @@ impl HostList {
     }
 
     /// Stores and spreads the list as `change` leaves it, unless that fails.
-    fn change(&self, change: impl FnOnce(&mut Hosts) -> Reply) -> Reply {
+    fn change(self: &Arc<Self>, change: impl FnOnce(&mut Hosts) -> Reply) -> Reply {
         let changing = lock(&self.changing);
         let mut hosts = Hosts::current(&self.config)?;
         let said = change(&mut hosts)?;
@@ -105,36 +106,61 @@ impl HostList {
         Ok(said)
     }
 
+    /// Takes another host's list. Answers with this host's if that is newer, and else with nothing.
+    pub(super) fn exchange(&self, theirs: &Hosts) -> Reply {
+        self.adopt(theirs)?;
+        let own = Hosts::current(&self.config)?;
+        if own.version <= theirs.version {
+            return Ok(String::new());
+        }
+        serde_json::to_string(&own).map_err(Refusal::other)
+    }
+
     /// Stores `hosts` if it is newer. A removed host keeps its list, which must name the host.
-    pub(super) fn adopt(&self, hosts: &Hosts) -> io::Result<()> {
+    fn adopt(&self, hosts: &Hosts) -> io::Result<()> {
         let mut known = lock(&self.known);
+        if hosts.version <= Hosts::current(&self.config)?.version {
+            return Ok(());
+        }
         let is_listed = hosts.address(self.config.node().id).is_some();
-        if is_listed && hosts.version > Hosts::current(&self.config)?.version {
+        if is_listed {
             hosts.store(&self.config)?;
             known.retain(|old| hosts.all().any(|new| new == *old));
             info!(hosts = ?hosts.all().collect::<Vec<_>>(), "the list of hosts has changed");
+        } else if was_removed(&self.config) {
+            return Ok(());
+        } else {
+            warn!("{REMOVED}: {REMOVED_REMEDY}");
         }
-        Ok(())
+        set_removed(&self.config, !is_listed)
     }
 
-    /// Sends the list of hosts to all others, if it was ever changed. The channel closes when each
-    /// has answered or has failed.
-    fn spread(&self) -> Receiver<()> {
+    /// Exchanges the list of hosts with all others, if it was ever changed, or if this host hears
+    /// no leader: it may have been removed. The channel closes when each has answered or failed.
+    fn spread(self: &Arc<Self>) -> Receiver<()> {
         let (open, closed) = mpsc::channel();
-        let hosts = Hosts::current(&self.config).ok().filter(|hosts| hosts.version > 0);
+        let is_alone = Role::in_cluster(&self.counters).leader().is_none();
+        let hosts = Hosts::current(&self.config).ok().filter(|hosts| hosts.version > 0 || is_alone);
         let hosts = hosts.unwrap_or_default();
         for (host, ..) in hosts.all().filter(|(host, ..)| *host != self.config.node().id) {
-            let (config, open) = (self.config.clone(), open.clone());
+            let this = Arc::clone(self);
+            let open = open.clone();
             let list = Signed::Hosts(hosts.clone());
             // A host that is not reached gets the list in a later round.
-            let _ = spawn(move || drop((ask_host(&config, host, &list), open)));
+            let _ = spawn(move || {
+                let answer = ask_host(&this.config, host, &list).unwrap_or_default();
+                if let Ok(newer) = serde_json::from_str(&answer) {
+                    let _repeated_next_round = this.adopt(&newer);
+                }
+                drop(open);
+            });
         }
         closed
     }
 
     /// Spreads the list of hosts, and tells the node of hosts that were added since its start: only
     /// the leader of that moment expects them, and it may fail before they join.
-    fn maintain(&self) {
+    fn maintain(self: &Arc<Self>) {
         let (mut told, mut spread_at, mut round) = (BTreeMap::new(), Instant::now(), None);
         while !self.queue.is_closed() {
             thread::sleep(CHECK_INTERVAL);

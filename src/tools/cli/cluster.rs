@@ -7,6 +7,8 @@ use std::time::Duration;
 
 use rialto_config::Config;
 use rialto_config::venue::Endpoint;
+use rialto_control_plane::membership::hosts::Hosts;
+use rialto_control_plane::membership::removal::{REMOVED, REMOVED_REMEDY, was_removed};
 use rialto_control_plane::membership::token;
 use rialto_control_plane::requests::{self, Request};
 use rialto_control_plane::{Cause, Error, Refusal, Role, operator};
@@ -284,13 +286,22 @@ fn status(config: &Config, as_json: bool) -> Result<(), CliError> {
     let peers = peers.filter(|peers| peers.is_ok() || file.is_running());
     let (is_running, peers) = (peers.is_some(), peers.unwrap_or(Ok(Vec::new())));
     let running = if is_running { Ok(()) } else { Err(CliError::NotRunning) };
+    let hosts = Hosts::current(config)?;
+    let is_removed = was_removed(config) && counters.get("leader") == Some(&json!(0));
     if as_json {
+        let addresses = hosts.all().map(|(host, at, _)| (host.to_string(), json!(at)));
+        counters.insert("addresses".to_owned(), Value::Object(addresses.collect()));
+        counters.insert("removed".to_owned(), json!(is_removed));
         counters.insert("running".to_owned(), json!(is_running));
         counters.insert("troubles".to_owned(), json!(own_troubles(&file)));
         counters.insert("unicast_only".to_owned(), json!(is_unicast_only(&file)));
         counters.insert("peers".to_owned(), json!(peers.as_deref().unwrap_or_default()));
         println!("{}", Value::Object(counters));
         return peers.and(running);
+    }
+    if is_removed {
+        println!("{REMOVED}: {REMOVED_REMEDY}");
+        return running;
     }
     if !is_running {
         println!("the node is not running; these are its last values");
@@ -338,7 +349,16 @@ fn status(config: &Config, as_json: bool) -> Result<(), CliError> {
     for peer in &peers? {
         println!("{}", peer_text(peer, &own));
     }
+    print_addresses(config, &hosts);
     running
+}
+
+fn print_addresses(config: &Config, hosts: &Hosts) {
+    let addresses: Vec<_> = hosts.all().map(|(host, at, _)| format!("{host}@{at}")).collect();
+    println!("addresses: {}", addresses.join(", "));
+    if let Some(lists) = config.venue().and_then(|venue| hosts.lists_of_brokers(venue)) {
+        println!("{lists}");
+    }
 }
 
 /// The state of the other hosts, as the node on this machine sees it.

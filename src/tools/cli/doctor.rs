@@ -2,6 +2,7 @@
 //! not. It reads the counters of this machine's node, and tries its connections.
 
 mod child;
+mod clock;
 mod feed;
 mod interrupts;
 mod market;
@@ -15,7 +16,8 @@ use std::process::ExitCode;
 use rialto_config::Config;
 use rialto_config::market::Defined;
 use rialto_control_plane::market::read_defined;
-use rialto_control_plane::operator;
+use rialto_control_plane::membership::removal::{REMOVED, REMOVED_REMEDY, was_removed};
+use rialto_control_plane::{ControlPlane, operator};
 use rialto_manual::version::{IS_TRIAL, TRIAL, TRIAL_REMEDY};
 use rialto_node::checks::{Diagnosis, Facts, Finding, Level, Question};
 use rialto_runtime::agent::real_time;
@@ -57,6 +59,10 @@ pub fn run(args: &Args) -> Result<ExitCode, CliError> {
     let mut is_break = false;
     let mut defined = None;
     let mut diagnosis = match CounterReader::open(&config.logs().directory) {
+        // Such a host would report a lost quorum, and the remedy for that would found a rival.
+        _ if was_removed(&config) && ControlPlane::separate(&config).role().leader().is_none() => {
+            Diagnosis::without_node(REMOVED, REMOVED_REMEDY)
+        }
         Ok(counters) if counters.is_running() => {
             let mut facts = Facts::new(&counters, real_time());
             is_break = facts.is_break();
@@ -89,6 +95,7 @@ pub fn run(args: &Args) -> Result<ExitCode, CliError> {
     }
     if !is_silent {
         diagnosis.findings.extend(rialto_node::check_file_system(&config));
+        diagnosis.findings.extend(clock::finding());
         diagnosis.findings.extend(throughput::finding(&config));
         diagnosis.findings.extend(interrupts::finding(&config, &file));
         diagnosis.findings.extend(feed::other_senders(&config));

@@ -42,7 +42,7 @@ pub(super) const CHECKS: &[Check] = &[
         wants: "running",
         why: "Orders expire by the system clock, and regulators require fast trading venues to \
               stay within 100 us of UTC (MiFID II, RTS 25). This check does not measure the \
-              offset: see chronyc tracking or pmc.",
+              offset: rialto doctor shows the kernel's estimate of it.",
         cost: "None.",
         judge: time_service,
     },

@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use rialto_config::venue::{Endpoint, Program};
 use rialto_control_plane::membership::token;
-use rialto_site::{Running, Venue, VenuePlan, eventually, must_say, rialto, run};
+use rialto_site::{Running, Venue, VenuePlan, eventually, must_say, rialto, run, succeeds};
 
 use crate::link::{change, done};
 
@@ -223,4 +223,20 @@ fn a_removal_that_no_quorum_confirms_is_not_reported_as_done() {
     let (is_done, said) = venue.run(1, &["cluster", "remove", "3"]);
     (2..=3).for_each(|host| venue.signal(host, "CONT"));
     assert!(!is_done, "{said}");
+}
+
+#[test]
+fn the_status_has_the_addresses_and_a_removed_host_says_so() {
+    let plan = VenuePlan::new(3).only(&[Program::Link]).settings("cluster.election_ms = 1000");
+    let venue = Venue::start(&plan);
+    let removed = venue.followers()[0];
+    let status = |host| venue.run(host, &["cluster", "status"]).1;
+    let address = format!("{removed}@{}", venue.address(removed, Endpoint::Cluster));
+    must_say(&status(venue.leader()), &[&address]);
+
+    succeeds(&mut venue.command(venue.leader(), &["cluster", "remove", &removed.to_string()]));
+    assert!(!status(venue.leader()).contains(&address));
+    eventually("the host knows", || status(removed).contains("this host was removed"));
+    let (is_ok, said) = venue.run(removed, &["doctor"]);
+    assert!(!is_ok && said.contains("was removed") && !said.contains("recover-quorum"), "{said}");
 }
