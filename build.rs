@@ -1,4 +1,4 @@
-//! Sets the program's build information: the commit, and the version of DPDK if it is linked.
+//! Sets the program's build information: the commit, DPDK's version, and the parts left out.
 
 use std::path::Path;
 use std::process::Command;
@@ -13,7 +13,14 @@ fn main() {
     // Set by dpdk-sys, where DPDK is linked.
     let dpdk = std::env::var("DEP_DPDK_VERSION")
         .map_or("without DPDK".to_owned(), |version| format!("DPDK {version}"));
-    println!("cargo::rustc-env=RIALTO_BUILD={commit}, {dpdk}");
+    // `rialto init` and `rialto join` look for the word "without" before each name.
+    let mut parts = vec![commit, dpdk];
+    for (feature, name) in [("AERON", "Aeron"), ("TLS", "TLS")] {
+        if std::env::var_os(format!("CARGO_FEATURE_{feature}")).is_none() {
+            parts.push(format!("without {name}"));
+        }
+    }
+    println!("cargo::rustc-env=RIALTO_BUILD={}", parts.join(", "));
 }
 
 /// The commit, for release builds only, because every change of it compiles the crate again.

@@ -10,12 +10,13 @@ use rialto_config::venue::Venue;
 use rialto_config::{Config, secrets};
 use rialto_control_plane::files::{about, write_private};
 use rialto_control_plane::host_files::Place;
+use rialto_control_plane::membership::hosts::Hosts;
 use rialto_control_plane::membership::joining::{ANSWER_BYTES_MAX, Files, GREETING, JoinKey};
 use rialto_control_plane::membership::token::Token;
 use rialto_control_plane::requests::socket::{Answer, encode, receive};
 use rialto_event_store::Identity;
 
-use crate::Failure;
+use crate::{Failure, node_build};
 
 /// Arguments of `rialto join`.
 #[derive(Debug, clap::Args)]
@@ -100,6 +101,10 @@ pub(crate) fn run(Args { address, token, place }: &Args) -> Result<(), Failure> 
     let votes = config.cluster().is_none_or(|cluster| cluster.votes(host));
     let commands = if votes { place.next_commands() } else { place.observer_command() };
     commands.lines().for_each(|line| println!("    {line}"));
+    let hosts = Hosts::configured(&config);
+    if let Some(lists) = config.venue().and_then(|venue| hosts.lists_of_brokers(venue)) {
+        println!("\nThere is no service address, so {lists}");
+    }
     // The token is spent by now, so a refusal would leave the operator with less.
     if let Err(error) = config.check_disks() {
         eprintln!("\nwarning: the node will not start: {error}");
@@ -150,6 +155,7 @@ fn install(place: &Place, host: u32, files: &Files) -> Result<Config, Failure> {
         node.remove("name");
     }
     let plan = place.plan(host, &config.to_string(), files.hosts.as_deref())?;
+    node_build::check(&plan.config, Path::new("the venue's node.toml"))?;
     let installed = plan.install(&files.market, |config| {
         let control = config.control();
         let mut texts = vec![(control.cluster_key_file.as_path(), &files.cluster_key)];

@@ -13,6 +13,7 @@ mod join;
 mod key;
 mod link;
 mod migrate;
+mod node_build;
 mod restore;
 
 use std::process::ExitCode;

@@ -7,20 +7,21 @@ pub(crate) mod network;
 mod sizing;
 
 use std::net::{Ipv4Addr, SocketAddrV4};
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use rialto_config::venue::{Endpoint, Program, Venue};
 use rialto_config::{Config, Durability};
 use rialto_control_plane::exposure::ExposedGroup;
 use rialto_control_plane::founding::{SECRETS_FILE, STAFF, found, tokens};
 use rialto_control_plane::host_files::Place;
+use rialto_control_plane::membership::hosts::Hosts;
 use rialto_control_plane::sign_in::tls_advice;
 use rialto_manual::help::{wrapped, wrapped_command};
 use rialto_net::ipv4::Ipv4Network;
 
 use self::files::MarketFile;
 use self::network::{Card, ClusterCard};
-use crate::Failure;
+use crate::{Failure, node_build};
 
 /// Arguments of `rialto init`.
 #[derive(Debug, clap::Args)]
@@ -125,6 +126,7 @@ pub(crate) fn run(args: &Args) -> Result<(), Failure> {
         settings += &sizing::placement(rialto_node::physical_cores(), is_trial, &settings.parse()?);
     }
     let plan = args.place.plan(1, &settings, None).map_err(|error| blame_settings(args, error))?;
+    node_build::check(&plan.config, Path::new("the new node.toml"))?;
     if let Some(exposed) = ExposedGroup::find(&plan.config) {
         return Err(format!(
             "{exposed}: use --transport udp without cluster.group, or keep --hosts or \
@@ -192,27 +194,32 @@ fn tell(args: &Args, config: &Config, market: &MarketFile) {
     let row = |text: String| println!("{}", wrapped(&text, 12));
     println!("The venue is set up.\n");
     row(format!("  settings  {} and {}", place.config().display(), place.market().display()));
-    println!("  OUCH      {}", venue.public(Endpoint::OrderEntry));
+    let hosts = Hosts::configured(config);
+    let list = |at| hosts.for_brokers(venue, at);
+    println!("  OUCH      {}", list(venue.public(Endpoint::OrderEntry)));
     if let Some(ufo) = config.public_ufo() {
-        println!("  UFO       {ufo}");
+        println!("  UFO       {}", list(ufo));
     }
     let recovery = config.recovery().and_then(|it| it.requests.zip(it.snapshots));
     if let Some((requests, snapshots)) = recovery {
         let service = venue.address.unwrap_or(venue.host_address);
         let [requests, snapshots] = [requests, snapshots].map(|at| {
-            if at.ip().is_unspecified() { SocketAddrV4::new(service, at.port()) } else { at }
+            list(if at.ip().is_unspecified() { SocketAddrV4::new(service, at.port()) } else { at })
         });
         let group = venue.listen(Endpoint::Feed);
         row(format!("  feed      {group}, recovery at {requests}, snapshots at {snapshots}"));
     }
-    println!("  FIX       {}", venue.public(Endpoint::Fix));
-    let address = venue.public(Endpoint::Api);
+    println!("  FIX       {}", list(venue.public(Endpoint::Fix)));
+    let urls = list(venue.public(Endpoint::Api)).replace(',', &format!("/, {api}://"));
     let firm = &market.api_firm.code;
-    row(format!("  API       {api}://{address}/ for the accounts of the firm {firm}"));
+    row(format!("  API       {api}://{urls}/ for the accounts of the firm {firm}"));
     row(format!("  secrets   {data}/{SECRETS_FILE} for the brokers, {data}/staff for the staff"));
     println!("");
     say("Clients log in with these secrets. The venue cannot show them again. In production,\n\
          hand them to their owners, and then remove the files.");
+    if venue.needs_list_of_hosts() {
+        say("There is no service address, so brokers need all these addresses, and try each.");
+    }
     say(durability(config));
     if let Some(day_end) =
         market.day_end.as_ref().filter(|_| venue.runs(Program::Days) && !venue.has_long_days)

@@ -311,3 +311,37 @@ fn init_names_the_end_of_a_day_that_closes_after_midnight() {
     let folder = with_market(&format!("time_zone = 'Asia/Seoul'\n{SMALL_MARKET}\n{schedule}"));
     must_say(&succeeds(&mut init(&folder, "--directory venue")), &["ends at 02:30 Asia/Seoul"]);
 }
+
+#[test]
+fn without_a_service_address_init_lists_all_hosts() {
+    let folder = with_market(SMALL_MARKET);
+    let arguments = "--directory first --ufo --hosts 127.1.0.1,127.1.0.2,127.1.0.3";
+    let list = |port| format!("127.1.0.1:{port},127.1.0.2:{port},127.1.0.3:{port}");
+    let rows = [("OUCH", 9001), ("UFO", 9001), ("FIX", 9878)];
+    let said = succeeds(&mut init(&folder, arguments));
+    for (name, port) in rows {
+        must_say(&said, &[&format!("{name:10}{}", list(port))]);
+    }
+}
+
+#[test]
+fn init_writes_nothing_for_a_node_that_lacks_a_part() {
+    let folder = with_market(SMALL_MARKET);
+    let programs = Scratch::on_disk();
+    let built = Path::new(rialto().get_program()).with_file_name("rialto-venue");
+    fs::copy(built, programs.join("rialto-venue")).unwrap();
+    let version = "#!/bin/sh\necho 'rialto 0.3.0 (debug build, without DPDK, without Aeron)'\n";
+    fs::write(programs.join("rialto"), version).unwrap();
+    fs::set_permissions(programs.join("rialto"), fs::Permissions::from_mode(0o700)).unwrap();
+    let before = files(&folder);
+    for (options, part) in [
+        ("--hosts 127.1.0.1,127.1.0.2,127.1.0.3 --transport aeron", "Aeron"),
+        ("--dpdk net_null0@10.9.5.1/24", "DPDK"),
+    ] {
+        let mut init = Command::new(programs.join("rialto-venue"));
+        init.args("init --market market.toml --directory venue".split(' '));
+        let said = fails(init.args(options.split(' ')).current_dir(&folder));
+        must_say(&said, &[&format!("was built without {part}")]);
+        assert_eq!(files(&folder), before);
+    }
+}
