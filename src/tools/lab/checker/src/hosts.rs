@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 use std::fs::{self, File};
 use std::io::Write as _;
-use std::net::Ipv4Addr;
+use std::net::{Ipv4Addr, SocketAddr};
 use std::os::unix::fs::FileExt as _;
 use std::os::unix::process::CommandExt as _;
 use std::path::{Path, PathBuf};
@@ -70,10 +70,42 @@ pub(crate) fn add_cards() -> Result<(), Failure> {
     output(Command::new("sh").args(["-ec", CARDS])).map(drop)
 }
 
+/// Whether the venue has no service address, so that its brokers are in the hosts' network.
+static HAS_ONE_NETWORK: AtomicBool = AtomicBool::new(false);
+
+pub(crate) fn join_hosts_network() -> Result<(), Failure> {
+    HAS_ONE_NETWORK.store(true, Ordering::Relaxed);
+    tool(&format!("ip address add {}/24 dev back", trading(market::CLIENTS)), &[])
+}
+
 /// The address that stands for `front` in the network of OUCH and the feed.
 pub(crate) fn trading(front: Ipv4Addr) -> Ipv4Addr {
-    let has_cards = HAS_CARDS.load(Ordering::Relaxed);
-    if has_cards { Ipv4Addr::new(10, 9, 5, front.octets()[3]) } else { front }
+    let last = front.octets()[3];
+    if HAS_CARDS.load(Ordering::Relaxed) {
+        Ipv4Addr::new(10, 9, 5, last)
+    } else if HAS_ONE_NETWORK.load(Ordering::Relaxed) {
+        Ipv4Addr::new(10, 9, 1, last)
+    } else {
+        front
+    }
+}
+
+/// The addresses at which a broker looks for the leader: `service`, or else every host's own.
+pub(crate) fn leader_candidates(service: Ipv4Addr, port: u16) -> Vec<SocketAddr> {
+    if !HAS_ONE_NETWORK.load(Ordering::Relaxed) {
+        return vec![(service, port).into()];
+    }
+    let own = |host| Ipv4Addr::from_bits(Ipv4Addr::new(10, 9, 1, 0).to_bits() + host);
+    HOSTS.into_iter().chain(SPARES).map(|host| (own(host), port).into()).collect()
+}
+
+/// Connects to the first of the `candidates` that accepts. The error is that of the last.
+pub(crate) fn connect_to_any<T, E>(
+    candidates: &[SocketAddr],
+    connect: impl Fn(SocketAddr) -> Result<T, E>,
+) -> Result<T, E> {
+    let (last, others) = candidates.split_last().expect("a venue has an address");
+    others.iter().find_map(|at| connect(*at).ok()).map_or_else(|| connect(*last), Ok)
 }
 
 /// The hosts' files and command lines, for any thread.

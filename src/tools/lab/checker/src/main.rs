@@ -103,6 +103,10 @@ struct Arguments {
     /// address. The programs must be built with Aeron.
     #[arg(long)]
     dpdk_aeron: bool,
+    /// Runs a cluster without a service address, as in a cloud: clients try each host, and reach
+    /// it in the hosts' own network.
+    #[arg(long, conflicts_with_all = ["released", "dpdk_aeron", "alerts", "heavy_member"])]
+    no_service_address: bool,
     /// Gives each host a block device with this file system, for the faults of disks. Snapshots,
     /// retention, archiving, pruning and backups run meanwhile. Needs root, FUSE and xfsprogs.
     #[arg(long, conflicts_with_all = ["released", "dpdk_aeron"])]
@@ -162,6 +166,11 @@ impl Arguments {
         }
     }
 
+    /// Whether the fault can happen to this run's venue.
+    fn suit(&self, fault: Fault) -> bool {
+        fault.applies(self.storage()) && !(self.no_service_address && fault.needs_service_address())
+    }
+
     /// Whether the run may cause one of these faults, of which `rialto cluster soak` has none.
     fn may_cause(&self, faults: &[Fault]) -> bool {
         (self.faults.is_empty() && self.soak.is_none() && !self.heavy_member)
@@ -201,7 +210,10 @@ fn main() -> ExitCode {
 /// Replaces this process by `lab.sh`, which runs the inner one.
 fn enter_lab(arguments: &Arguments) -> Result<(), Failure> {
     let has_disks = arguments.file_system.is_some();
-    if let Some(fault) = arguments.faults.iter().find(|fault| !fault.applies(arguments.storage())) {
+    if let Some(fault) = arguments.faults.iter().find(|fault| !arguments.suit(**fault)) {
+        if fault.applies(arguments.storage()) {
+            return Err(format!("the fault {} needs a service address", fault.name()).into());
+        }
         let only = match fault {
             Fault::FillDisk => "with --durability memory or with",
             _ if has_disks => "without",
@@ -270,13 +282,12 @@ fn disturb(arguments: &Arguments, run: &mut Run) -> Result<(), Failure> {
 }
 
 fn cause_faults(arguments: &Arguments, run: &mut Run) -> Result<(), Failure> {
-    let storage = arguments.storage();
     let (began, whole) = (Instant::now(), Duration::from_mins(arguments.minutes));
     let mut left: Vec<_> = arguments.faults.iter().rev().copied().collect();
     loop {
         if left.is_empty() && arguments.faults.is_empty() {
             // Each round has every fault once.
-            for fault in Fault::value_variants().iter().filter(|fault| fault.applies(storage)) {
+            for fault in Fault::value_variants().iter().filter(|fault| arguments.suit(**fault)) {
                 left.insert(run.random.below(left.len() + 1), *fault);
             }
         }

@@ -4,9 +4,10 @@ use std::fmt::Write as _;
 use std::net::{Ipv4Addr, SocketAddr, SocketAddrV4};
 use std::path::Path;
 use std::sync::LazyLock;
+use std::sync::atomic::{AtomicUsize, Ordering};
 
 use crate::faults::Fault;
-use crate::hosts::Storage;
+use crate::hosts::{HOSTS, Storage, leader_candidates};
 use crate::records::now;
 use crate::upkeep::KEPT_DATES;
 use crate::{Arguments, Durability, Threads};
@@ -39,10 +40,14 @@ const DAYS: u64 = 90;
 /// Trading days of this length fill 24 hours, so the calendar has no end.
 pub(crate) const DAY_SECONDS_MAX: u64 = 86_400 / DAYS - NIGHT;
 
-/// The brokers' way to a host, or with `None` to the leader.
+/// The brokers' way to a host. `None` is the service address, or else each of the hosts in turn.
 pub(crate) fn address(host: Option<u32>, port: u16) -> SocketAddr {
-    let own = |host| Ipv4Addr::from_bits(Ipv4Addr::new(10, 9, 0, 10).to_bits() + host);
-    (host.map_or(SERVICE, own), port).into()
+    static TURN: AtomicUsize = AtomicUsize::new(0);
+    if let Some(host) = host {
+        return (Ipv4Addr::from_bits(Ipv4Addr::new(10, 9, 0, 10).to_bits() + host), port).into();
+    }
+    let candidates = leader_candidates(SERVICE, port);
+    candidates[TURN.fetch_add(1, Ordering::Relaxed) % candidates.len().min(HOSTS.len())]
 }
 
 /// A client of the venue.

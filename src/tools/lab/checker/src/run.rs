@@ -10,8 +10,8 @@ use crate::alerts::{self, Watch};
 use crate::clients::rest::Key;
 use crate::clients::{self, Shared};
 use crate::faults::Revoked;
-use crate::hosts::{HOSTS, HostFiles, Hosts, add_cards, trading};
-use crate::market::{self, COPY, FIX, OUCH, QUICKFIX, REST, SERVICE, UFO};
+use crate::hosts::{HOSTS, HostFiles, Hosts, add_cards, join_hosts_network, trading};
+use crate::market::{self, CLIENTS, COPY, FIX, OUCH, QUICKFIX, REST, SERVICE, UFO};
 use crate::records::{Fix, Ouch, Time, now};
 use crate::rules::{self, Evidence, Finding, Rule};
 use crate::script::Random;
@@ -186,10 +186,16 @@ impl Run {
         }
         // The API's firm has a drop copy, which must see the API's orders.
         let mut init = format!(
-            "init --market market.toml --hosts {MEMBERS} --address {SERVICE} \
-             --api-firm {} --unsafe-api-firm --settings settings.toml",
+            "init --market market.toml --hosts {MEMBERS} --api-firm {} --unsafe-api-firm \
+             --settings settings.toml",
             REST.firm
         );
+        if arguments.no_service_address {
+            join_hosts_network()?;
+            init = format!("{init} --allow {}", trading(CLIENTS));
+        } else {
+            init = format!("{init} --address {SERVICE}");
+        }
         if arguments.dpdk_aeron {
             add_cards()?;
             let card = "net_af_packet0,iface=card";

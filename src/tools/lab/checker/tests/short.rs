@@ -83,6 +83,11 @@ mod long {
     }
 
     #[test]
+    fn a_venue_without_a_service_address_keeps_its_rules_too() {
+        short_run(&["--no-service-address"]);
+    }
+
+    #[test]
     fn a_venue_with_durability_memory_keeps_its_rules_too() {
         short_run(&["--durability", "memory"]);
     }

@@ -8,7 +8,8 @@ use std::thread;
 
 use super::{CONNECT, PAUSE, Pace, SILENCE_MS, Shared, flood_of_orders};
 use crate::Failure;
-use crate::market::{FIX_PORT, FIX_RUNAWAY, Party, address};
+use crate::hosts::{connect_to_any, leader_candidates};
+use crate::market::{FIX_PORT, FIX_RUNAWAY, Party, SERVICE};
 use crate::records::{Message, Time, now};
 use crate::script::{Action, Step, id, price, step_of};
 
@@ -62,7 +63,8 @@ struct Connection {
 
 impl Connection {
     fn open(comp_id: &'static str) -> io::Result<Self> {
-        let stream = TcpStream::connect_timeout(&address(None, FIX_PORT), CONNECT)?;
+        let candidates = leader_candidates(SERVICE, FIX_PORT);
+        let stream = connect_to_any(&candidates, |at| TcpStream::connect_timeout(&at, CONNECT))?;
         stream.set_read_timeout(Some(PAUSE))?;
         stream.set_nodelay(true)?;
         Ok(Self { comp_id, stream, unread: String::new(), wrote: 0 })

@@ -16,7 +16,7 @@ use rialto_protocol::wire::soup::{LoginReject, LoginRequest, Packet};
 
 use super::{CONNECT, PAUSE, Pace, SILENCE_MS, Shared, field, flood_of_orders};
 use crate::Failure;
-use crate::hosts::trading;
+use crate::hosts::{connect_to_any, leader_candidates, trading};
 use crate::market::{BURSTER, OUCH_PORT, OUCH_RUNAWAY, Party, SERVICE, SPARE};
 use crate::records::{Numbered, Time, Wire, now};
 use crate::script::{Action, RESTING, Step, id};
@@ -33,7 +33,8 @@ pub(crate) fn log_in(
     sequence: u64,
 ) -> Result<(SoupClient, SessionId), ClientError> {
     let Credentials { name, secret } = credentials(port, secret)?;
-    let mut connection = SoupClient::connect((trading(SERVICE), OUCH_PORT).into(), CONNECT)?;
+    let candidates = leader_candidates(trading(SERVICE), OUCH_PORT);
+    let mut connection = connect_to_any(&candidates, |at| SoupClient::connect(at, CONNECT))?;
     let request = LoginRequest { name, secret, session, sequence, heartbeat_timeout_ms: None };
     let accepted = connection.login(&request, Duration::from_millis(SILENCE_MS))?;
     Ok((connection, accepted.session))

@@ -1,5 +1,6 @@
 //! A broker whose session layer is an unmodified `QuickFIX`, in a process of its own.
 
+use std::fmt::Write as _;
 use std::io::{BufRead as _, BufReader, Write as _};
 use std::path::Path;
 use std::process::{Command, Stdio};
@@ -9,6 +10,7 @@ use std::{fs, thread};
 use super::fix::{demands_reset, record, request};
 use super::{PAUSE, Pace, Shared};
 use crate::Failure;
+use crate::hosts::leader_candidates;
 use crate::market::{FIX_PORT, QUICKFIX, SERVICE};
 use crate::records::{Message, now};
 use crate::script::step_of;
@@ -21,13 +23,18 @@ pub(super) fn run(shared: &Shared, python: &Path) -> Result<(), Failure> {
     let (directory, port) = (shared.site.directory.join("quickfix"), QUICKFIX.port);
     fs::create_dir(&directory)?;
     fs::write(directory.join("dictionary.xml"), DICTIONARY)?;
-    let settings = format!(
+    let mut settings = format!(
         "[DEFAULT]\nConnectionType=initiator\nReconnectInterval=1\nHeartBtInt=2\nLogonTimeout=3\n\
          NonStopSession=Y\nStartTime=00:00:00\nEndTime=00:00:00\nFileStorePath=.\nFileLogPath=.\n\
          DataDictionary=dictionary.xml\n\
-         [SESSION]\nBeginString=FIX.4.4\nSenderCompID={port}\nTargetCompID=RIALTO\n\
-         SocketConnectHost={SERVICE}\nSocketConnectPort={FIX_PORT}\n"
+         [SESSION]\nBeginString=FIX.4.4\nSenderCompID={port}\nTargetCompID=RIALTO\n"
     );
+    for (index, at) in leader_candidates(SERVICE, FIX_PORT).iter().enumerate() {
+        // The keys of the first address have no number.
+        let number = if index == 0 { String::new() } else { index.to_string() };
+        writeln!(settings, "SocketConnectHost{number}={}", at.ip())?;
+        writeln!(settings, "SocketConnectPort{number}={}", at.port())?;
+    }
     fs::write(directory.join("settings"), settings)?;
     let mut command = Command::new(python);
     command.args(["-c", PIPE, "settings"]).current_dir(directory);

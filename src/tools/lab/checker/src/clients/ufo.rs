@@ -7,12 +7,12 @@ use std::collections::VecDeque;
 use std::thread;
 use std::time::Duration;
 
-use rialto_client::{ClientError, Incoming, Protocol, SessionClient};
+use rialto_client::{Addresses, ClientError, Incoming, Protocol, SessionClient};
 use rialto_protocol::types::SessionId;
 
 use super::ouch::{OuchClient, credentials, decode};
 use super::{PAUSE, SILENCE_MS, Shared};
-use crate::hosts::trading;
+use crate::hosts::{leader_candidates, trading};
 use crate::market::{OUCH_PORT, SERVICE, UFO};
 use crate::records::{Time, now};
 use crate::script::{Action, Step};
@@ -39,9 +39,10 @@ fn log_in(
     session: SessionId,
     sequence: u64,
 ) -> Result<(SessionClient, SessionId), ClientError> {
-    let client = SessionClient::login_by(
+    let addresses = Addresses::new(leader_candidates(trading(SERVICE), OUCH_PORT));
+    let client = SessionClient::login_at_leader(
         Protocol::Ufo,
-        (trading(SERVICE), OUCH_PORT).into(),
+        &addresses.expect("a venue has an address"),
         credentials(UFO.port, secret)?,
         session,
         sequence,

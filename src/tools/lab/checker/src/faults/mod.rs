@@ -137,6 +137,11 @@ impl Fault {
         }
     }
 
+    /// Whether the fault strikes the brokers' network, which otherwise is that of the hosts.
+    pub(crate) const fn needs_service_address(self) -> bool {
+        matches!(self, Self::CutBrokers | Self::DeadPort)
+    }
+
     pub(crate) fn name(self) -> String {
         self.to_possible_value().map_or_default(|value| value.get_name().to_owned())
     }
