@@ -1,16 +1,15 @@
 """Sets up three hosts as docs/operating/getting-started.md says, and trades before and after the
 leader's host dies. Runs inside `hwconfig/lab.sh --nodes 3`, in an empty directory.
 
-usage: namespaces.py SOURCE RIALTO [dpdk | dpdk-aeron]
+usage: namespaces.py RIALTO [dpdk | dpdk-aeron]
 
-Each host has its own /etc, /var/lib and /dev/shm. `scp` and `systemctl` are played by this script.
+`scp` and `systemctl` are played by this script.
 `dpdk-aeron` takes the commands around `init` from docs/operating/cluster.md.
 """
 
 import hashlib
 import hmac
 import json
-import os
 import re
 import shlex
 import shutil
@@ -21,12 +20,13 @@ import threading
 import time
 import urllib.error
 import urllib.request
-from collections.abc import Callable
 from pathlib import Path
 
-SOURCE, RIALTO = Path(sys.argv[1]), Path(sys.argv[2])
-DPDK = sys.argv[3:] == ["dpdk"]
-DPDK_AERON = sys.argv[3:] == ["dpdk-aeron"]
+from lab_hosts import HOSTS, SOURCE, TIMEOUT_S, eventually, make_hosts, nodes, on, play, run, start
+
+RIALTO = Path(sys.argv[1])
+DPDK = sys.argv[2:] == ["dpdk"]
+DPDK_AERON = sys.argv[2:] == ["dpdk-aeron"]
 SERVICE = "10.9.0.1"
 OUCH = ("10.9.0.2" if DPDK else "10.9.5.1" if DPDK_AERON else SERVICE) + ":9001"
 DPDK_SETTINGS = f"""
@@ -38,56 +38,14 @@ ip link add trading address 02:00:00:00:00:fe up type bridge mcast_snooping 0
 ip addr add 10.9.5.100/24 dev trading
 ethtool -K trading tx off tso off gso off
 """
-# The programs and the hosts' files may lie below a directory that the hosts cover.
-PROGRAMS, HOSTS = Path("/run/programs"), Path("/run/hosts")
 SIXTEEN_CORES = "src/services/hw/tests/fixtures/hosts/e810-fresh.txt"
-TIMEOUT_S = 120
-nodes: dict[int, subprocess.Popen[bytes]] = {}
-
-
-def on(host: int, words: list[str]) -> list[str]:
-    """The command line that runs `words` on a host."""
-    own = HOSTS / str(host)
-    enter = f"mount --bind {own}/etc /etc && mount --bind {own}/lib /var/lib && cd {own}"
-    enter += f" && mount --bind /dev/shm/{host} /dev/shm"
-    return ["ip", "netns", "exec", f"node{host}", "sh", "-c", f'{enter} && exec "$@"', "-", *words]
-
-
-def run(words: list[str]) -> str:
-    done = subprocess.run(words, capture_output=True, text=True, timeout=TIMEOUT_S, check=False)
-    if done.returncode != 0:
-        raise OSError(f"{shlex.join(words)}: {done.stdout}{done.stderr}")
-    return done.stdout
-
-
-def eventually(what: str, attempt: Callable[[], object]) -> str:
-    """Repeats an attempt until it has a result: an election may come at any time."""
-    deadline, last = time.monotonic() + TIMEOUT_S, None
-    while time.monotonic() < deadline:
-        try:
-            if result := attempt():
-                return str(result)
-        except OSError as error:
-            last = error
-        time.sleep(0.2)
-    raise TimeoutError(f"{what}: {last}")
 
 
 def prepare() -> None:
-    for source, target in [(RIALTO.parent, PROGRAMS), (Path.cwd(), HOSTS)]:
-        target.mkdir()
-        run(["mount", "--bind", str(source), str(target)])
-    os.environ["PATH"] = f"{PROGRAMS}:{os.environ['PATH']}"
-    os.environ.pop("RIALTO_CONFIG", None)
-    run(["mount", "-t", "tmpfs", "none", "/dev/shm"])
+    make_hosts(RIALTO, (1, 2, 3))
     if DPDK_AERON:
         run(["sh", "-ec", CARDS_SWITCH])
     for host in (1, 2, 3):
-        Path(f"/dev/shm/{host}").mkdir()
-        own = HOSTS / str(host)
-        (own / "lib").mkdir(parents=True)
-        (own / "etc").mkdir()
-        shutil.copy("/etc/ld.so.cache", own / "etc")
         if DPDK or DPDK_AERON:
             inside = ["ip", "netns", "exec", f"node{host}"]
             pair = f"ip link add card{host} type veth peer name card netns node{host}"
@@ -118,10 +76,7 @@ def follow_the_page() -> None:
 def operate(host: int, words: list[str]) -> None:
     match words:
         case ["systemctl", "enable", "--now", unit]:
-            text = (SOURCE / "hwconfig/systemd" / unit).read_text()
-            (line,) = re.findall(r"^ExecStart=(.*)", text, re.MULTILINE)
-            with (HOSTS / f"{host}.log").open("ab") as log:
-                nodes[host] = subprocess.Popen(on(host, line.split()), stdout=log, stderr=log)
+            start(host, unit)
         case ["scp", remote, "."]:
             path = remote.removeprefix("10.9.1.1:/var/")
             shutil.copy(HOSTS / "1" / path, HOSTS / str(host))
@@ -271,9 +226,4 @@ def main() -> None:
     print("traded after the failover")
 
 
-try:
-    main()
-except BaseException:
-    for log in sorted(HOSTS.glob("*.log")):
-        print(log.name, *log.read_text().splitlines()[-60:], sep="\n", file=sys.stderr)
-    raise
+play(main)
