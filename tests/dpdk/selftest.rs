@@ -34,8 +34,8 @@ fn a_missing_driver_is_named() {
     let changes = "order_entry.backend = 'dpdk'\ndpdk.device = 'net_absent0'";
     let directory = with_node_files(Scratch::on_disk(), changes);
     let mut command = Command::new(LAB);
-    command.arg(env!("CARGO_BIN_EXE_rialto")).args(["port-test", "--config", "node.toml"]);
-    let said = rialto_site::fails(command.current_dir(&directory));
+    command.arg(env!("CARGO_BIN_EXE_rialto")).args(["port-test", "--peer", "10.9.0.2", "--config"]);
+    let said = rialto_site::fails(command.arg("node.toml").current_dir(&directory));
     assert!(said.contains("has no driver net_absent") && !said.contains("hugepages"), "{said}");
 }
 

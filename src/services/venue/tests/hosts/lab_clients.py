@@ -42,9 +42,6 @@ class Broker:
         self.filled: list[int] = []
         self.canceled: list[int] = []
 
-    def await_acceptance(self) -> None:
-        eventually(f"{self.name}'s order rests", lambda: self.orders in self.accepted)
-
     def await_fills(self, count: int) -> None:
         eventually(f"{self.name} hears", lambda: self.canceled or len(self.filled) >= count)
         assert not self.canceled, f"{self.name} has lost the orders {self.canceled}"
@@ -71,7 +68,7 @@ class OuchBroker(Broker):
         terms = (self.orders, b"B", QUANTITY, b"ACME    ", round(float(price) * 10_000))
         order = b"O" + struct.pack(">IcI8sQ", *terms) + b"0YANN" + b" " * 14 + bytes(2)
         self.unanswered[self.orders] = order
-        self.await_acceptance()
+        eventually(f"{self.name}'s order rests", lambda: self.orders in self.accepted)
 
     def hear(self, message: bytes) -> None:
         self.next += 1
@@ -213,10 +210,11 @@ class QuickFix(Broker):
         self.requests, self.answers = pipes(engine)
         print(secret, file=self.requests, flush=True)
         self.is_on = False
+        self.rejected: list[int] = []
         threading.Thread(target=self.run, daemon=True).start()
 
     def run(self) -> None:
-        reports = {"0": self.accepted, "F": self.filled, "4": self.canceled}
+        reports = {"0": self.accepted, "F": self.filled, "4": self.canceled, "8": self.rejected}
         exec_ids = set()
         for line in self.answers:
             word, _, text = line.strip().partition(" ")
@@ -225,15 +223,21 @@ class QuickFix(Broker):
             fields = dict(field.split("=", 1) for field in text.split("|") if field)
             if word == "<" and fields.get("150") in reports and fields["17"] not in exec_ids:
                 exec_ids.add(fields["17"])
-                reports[fields["150"]].append(int(fields["11"]))
+                reports[fields["150"]].append(int(fields["11"].partition("-")[0]))
 
     def buy(self, price: str) -> None:
-        eventually(f"{self.name} is logged on", lambda: self.is_on)
         self.orders += 1
+        eventually(f"{self.name}'s order rests", lambda: self.try_to_buy(price))
+
+    def try_to_buy(self, price: str) -> bool:
+        """A gateway that is behind the log, as on a busy machine, rejects the order."""
+        eventually(f"{self.name} is logged on", lambda: self.is_on)
+        rejects = len(self.rejected)
         now = time.strftime("%Y%m%d-%H:%M:%S", time.gmtime())
-        order = f"D 11={self.orders}|55=ACME|54=1|60={now}|38={QUANTITY}|40=2|44={price}|"
+        order = f"D 11={self.orders}-{rejects}|55=ACME|54=1|60={now}|38={QUANTITY}|40=2|44={price}|"
         print(order, file=self.requests, flush=True)
-        self.await_acceptance()
+        eventually("an answer", lambda: self.orders in self.accepted or self.rejected[rejects:])
+        return self.orders in self.accepted
 
 
 class Rest:

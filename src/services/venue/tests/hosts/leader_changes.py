@@ -30,7 +30,7 @@ NAME = "venue.example.com"
 PRICES = ["24.50", "24.00"]
 
 SETTINGS = """
-venue.long_days = true
+venue = { long_days = true, without = ["desk", "metrics"] }
 logs = { command_segment_mib = 2, event_segment_mib = 2, refuse_orders_percent = 101, hand_over_percent = 101 }
 placement.idle_sleep_us = 3000
 capacity = { orders = 65536, ports = 64, accounts = 64, instruments = 16 }
