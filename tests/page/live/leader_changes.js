@@ -6,6 +6,7 @@ import assert from 'node:assert/strict';
 import { createInterface } from 'node:readline';
 
 import { openBrowser } from '../browser/chromium.js';
+import { push } from '../browser/finger.js';
 import { fill, press } from '../browser/forms.js';
 import { sees } from '../browser/visitor.js';
 
@@ -31,7 +32,7 @@ for await (const line of createInterface(process.stdin)) {
   const [request, number, price] = line.split(' ');
   if (request === 'buy') {
     await fill(page, '#ticket', { quantity: number, price });
-    await page.locator('#send').click();
+    await push(page.locator('#send'));
     orders += 1;
   } else {
     fills = Number(number);

@@ -56,7 +56,7 @@ use crate::wire::Inbound;
 const PREVIOUS_WAIT: Duration = Duration::from_secs(1);
 
 const STALLED: &str = "the gateway cannot follow the exchange at present; log on again later";
-const NOT_LEADING: &str = "this host no longer leads; log on again, at the service address";
+const NOT_LEADING: &str = "this host no longer leads; log on again, at the one that does";
 const NEW_GENERATION: &str = "the exchange has lost history and begun a new generation, so the \
     sequence numbers cannot be continued: log on with ResetSeqNumFlag(141)";
 const REMOVED: &str = "the session was removed";

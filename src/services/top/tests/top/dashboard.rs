@@ -141,6 +141,7 @@ fn each_alert_of_health_fires_for_its_fault_alone(prometheus: SocketAddr) {
         ("replica_small_packets_for", "0", "3", Some("PathMtu")),
         ("link_follower_multicast_lost", "0", "1", Some("MulticastLost")),
         ("replica_leader", "1", "0", Some("NoLeader")),
+        ("health_unserved", "0", "2", Some("GatewayClosed")),
         ("gateway_missing_messages", "0", "100", Some("MessagesMissing")),
         ("up", "1", "0", Some("NodeDown")),
     ];
