@@ -1,6 +1,6 @@
 // A customer while the leader changes:   node live/leader_changes.js SITE PROXY KEY SECRET
-// `src/services/venue/tests/hosts/leader_changes.py` writes one request a line, `buy QUANTITY PRICE`
-// or `fills COUNT`, and gets `done` once the page shows the result. PROXY is the address of a name.
+// `src/services/venue/tests/hosts/leader_changes.py` writes one request a line: `fills COUNT` or
+// `buy QUANTITY PRICE`. It gets `done` once the page shows the result. PROXY has the site's name.
 
 import assert from 'node:assert/strict';
 import { createInterface } from 'node:readline';
