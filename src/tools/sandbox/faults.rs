@@ -252,7 +252,9 @@ impl Control {
             Fault::Failover => {
                 let busy = || "a failover must wait until the record has been played".to_owned();
                 let (reply, replies) = channel();
-                let _seen_below = self.tasks.get().ok_or_else(busy)?.send(Task::Failover(reply));
+                let tasks = self.tasks.get().ok_or_else(busy)?;
+                self.connections.cut_all();
+                let _seen_below = tasks.send(Task::Failover(reply));
                 let page = replies.recv().map_err(|_| "the sandbox has ended".to_owned())?;
                 let page = page.map_or_default(|url| format!("; page {url}"));
                 Ok(format!("the exchange is back{page}"))

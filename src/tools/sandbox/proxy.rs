@@ -4,11 +4,12 @@ use std::collections::HashMap;
 use std::io::{self, Read as _, Write as _};
 use std::net::{Shutdown, SocketAddrV4, TcpListener, TcpStream};
 use std::sync::mpsc::sync_channel;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
 use std::thread;
 use std::time::{Duration, Instant};
 
 use rialto_local::TURN;
+use socket2::SockRef;
 
 /// Further connections are closed at once.
 const CONNECTIONS_MAX: usize = 128;
@@ -17,6 +18,8 @@ const WAITING_MAX: usize = 1_024;
 const READ_BYTES: usize = 4_096;
 /// A connection names its port within this many bytes.
 const HEAD_BYTES: usize = 256;
+/// How long a cut waits for its reset to leave. A client that reads nothing can hold it up.
+const RESET_TIME_MAX: Duration = Duration::from_secs(1);
 /// The user name in a SoupBinTCP Login Request.
 const NAME: std::ops::Range<usize> = 3..9;
 
@@ -53,11 +56,30 @@ impl Connections {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Closes the connections of a port without a logout. Returns their number.
+    /// Resets the connections of a port. Returns their number.
     pub(super) fn cut(&self, port: &str) -> usize {
-        let state = self.state();
-        let own = state.open.values().filter(|(name, _)| name == port);
-        own.filter(|(_, client)| client.shutdown(Shutdown::Both).is_ok()).count()
+        self.reset(|name| name == port)
+    }
+
+    pub(super) fn cut_all(&self) {
+        self.reset(|_| true);
+    }
+
+    /// A fault must not close a connection in order: so does the exchange when another login takes
+    /// the port, and a client then stays away.
+    fn reset(&self, is_chosen: impl Fn(&str) -> bool) -> usize {
+        let mut closing = Vec::new();
+        for (_, (_, client)) in self.state().open.extract_if(|_, (name, _)| is_chosen(name)) {
+            let _broken_already = SockRef::from(&*client).set_linger(Some(Duration::ZERO));
+            // This ends the thread that reads the socket, and the last owner's drop sends the reset.
+            let _broken_already = client.shutdown(Shutdown::Read);
+            closing.push(Arc::downgrade(&client));
+        }
+        let start = Instant::now();
+        while closing.iter().any(|it| it.strong_count() > 0) && start.elapsed() < RESET_TIME_MAX {
+            thread::sleep(Duration::from_millis(1));
+        }
+        closing.len()
     }
 
     /// From now on, what the port sends reaches the exchange so much later.
@@ -86,7 +108,7 @@ impl Connections {
 
                     state.open.insert(number, (String::new(), Arc::clone(&client)));
                     thread::spawn(move || {
-                        let _either_side_left = all.pass(number, &client, inner, protocol);
+                        let _either_side_left = all.pass(number, client, inner, protocol);
                         all.state().open.remove(&number);
                     });
                 }
@@ -98,7 +120,7 @@ impl Connections {
     fn pass(
         &self,
         number: u64,
-        client: &TcpStream,
+        client: Arc<TcpStream>,
         inner: SocketAddrV4,
         protocol: Protocol,
     ) -> io::Result<()> {
@@ -106,10 +128,12 @@ impl Connections {
         client.set_nodelay(true)?;
         exchange.set_nodelay(true)?;
         let (send, waiting) = sync_channel::<(Instant, Vec<u8>)>(WAITING_MAX);
+        let to_client = Arc::downgrade(&client);
         thread::scope(|scope| {
             scope.spawn(move || {
-                let (mut client, mut head, mut buffer) = (client, Vec::new(), [0; READ_BYTES]);
-                while let Ok(count @ 1..) = client.read(&mut buffer) {
+                let mut head = Vec::new();
+                let mut buffer = [0; READ_BYTES];
+                while let Ok(count @ 1..) = (&*client).read(&mut buffer) {
                     head.extend(buffer[..count].iter().take(HEAD_BYTES - head.len()));
                     let due = Instant::now() + self.delay_of(number, protocol.port_in(&head));
                     if send.send((due, buffer[..count].to_vec())).is_err() {
@@ -125,9 +149,13 @@ impl Connections {
                 });
                 let _closed = exchange.shutdown(Shutdown::Write);
             });
-            let copied = io::copy(&mut &*exchange, &mut &*client);
-            let _closed = [client, exchange].map(|socket| socket.shutdown(Shutdown::Both));
-            copied.map(drop)
+            let copied = copy_answers(exchange, &to_client);
+            // A connection that was cut is no longer listed, and must not be closed in order.
+            if let Some((_, client)) = self.state().open.get(&number) {
+                let _closed = client.shutdown(Shutdown::Both);
+            }
+            let _closed = exchange.shutdown(Shutdown::Both);
+            copied
         })
     }
 
@@ -140,4 +168,16 @@ impl Connections {
         }
         delays.get(port).copied().unwrap_or_default()
     }
+}
+
+/// Copies until the exchange closes the connection or the client is cut. It owns the client's
+/// socket only during a write, so that a cut can close it.
+fn copy_answers(mut exchange: &TcpStream, client: &Weak<TcpStream>) -> io::Result<()> {
+    let mut buffer = [0; READ_BYTES];
+    while let count @ 1.. = exchange.read(&mut buffer)?
+        && let Some(client) = client.upgrade()
+    {
+        (&*client).write_all(&buffer[..count])?;
+    }
+    Ok(())
 }
