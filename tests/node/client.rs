@@ -271,3 +271,18 @@ fn a_script_is_entered_whole_or_fails_with_the_cause() {
     let (succeeded, _, said) = scripted(&node, "1", b"buy 4 ACME 20.04\n");
     assert!(!succeeded && said.contains("the session has ended: not sent"), "{said}");
 }
+
+#[test]
+fn a_pipe_that_is_still_open_at_the_end_of_the_day_makes_the_client_fail() {
+    let node = Node::start();
+    let mut command = command(&node, "ALFA01");
+    command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
+    let mut client = command.spawn().unwrap();
+    let _pipe = client.stdin.take();
+    let mut printed = BufReader::new(client.stdout.take().unwrap()).lines();
+    assert!(printed.any(|line| line.unwrap().contains("logged in")));
+    assert!(node.market(&["day-end"]).0);
+    let Output { status, stderr, .. } = client.wait_with_output().unwrap();
+    let said = String::from_utf8(stderr).unwrap();
+    assert!(!status.success() && said.contains("the session has ended before the input"), "{said}");
+}

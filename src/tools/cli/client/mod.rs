@@ -102,8 +102,8 @@ After a lost connection, continue with the session and the sequence printed last
 rialto client --connect 10.9.0.1:9001 --user BRKR01 --session 2611220001 --sequence 17\n\n\
 The syntax of a file on standard input is checked whole before its first order is sent. A pipe \
 stops at its first bad line, and a terminal goes on.\n\n\
-The exit status is 1 if the exchange refused or ignored an order or request, or if a script has a \
-bad line.";
+The exit status is 1 if the exchange refused or ignored an order or request, if a script has a bad \
+line, or if the session ends before the script.";
 
 fn parse_session(text: &str) -> Result<SessionId, String> {
     SessionId::new(text).ok_or_else(|| "a session id has up to ten letters or digits".to_owned())

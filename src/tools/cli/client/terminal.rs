@@ -6,7 +6,7 @@
 
 use std::collections::HashMap;
 use std::io::{ErrorKind, Write};
-use std::sync::mpsc::{Receiver, TryRecvError};
+use std::sync::mpsc::{Receiver, RecvTimeoutError, TryRecvError};
 use std::time::{Duration, Instant};
 
 use rialto_client::{ClientError, SessionClient};
@@ -38,9 +38,10 @@ const ANSWER_TIMEOUT: Duration = Duration::from_secs(10);
 const REPEAT_INTERVAL: Duration = Duration::from_secs(1);
 /// After this time without an answer the client finds out whether the exchange ignored a request.
 const SILENCE: Duration = Duration::from_secs(1);
-/// If standard output is closed or the session has ended, the client ends when no line has arrived
-/// for this time.
+/// If standard output is closed, the client ends when no line has arrived for this time.
 const LAST_LINES: Duration = Duration::from_millis(300);
+/// After the session's end, a pipe that has not ended within this time counts as still open.
+const PIPE_END: Duration = Duration::from_secs(2);
 /// Decimals of prices, if neither the user nor the exchange tells their number.
 const DECIMALS: u8 = 4;
 
@@ -169,7 +170,7 @@ impl<'a, W: Write> Terminal<'a, W> {
             match lines.try_recv() {
                 Ok(Err(why)) if is_person => self.refuse(&why)?,
                 Ok(Err(why)) => return Ok(Some(why)),
-                Ok(Ok(line)) if line.action == Action::Quit => break,
+                Ok(Ok(line)) if line.action == Action::Quit => return Ok(None),
                 Ok(Ok(line)) => {
                     heard_at = Instant::now();
                     match self.act(line.action)? {
@@ -180,7 +181,7 @@ impl<'a, W: Write> Terminal<'a, W> {
                     // A file always has a next line, and its answers must not wait for its end.
                     self.listen(Duration::ZERO, stop)?;
                 }
-                Err(TryRecvError::Disconnected) => break,
+                Err(TryRecvError::Disconnected) => return Ok(None),
                 Err(TryRecvError::Empty) if self.is_unread && heard_at.elapsed() > LAST_LINES => {
                     break;
                 }
@@ -193,12 +194,16 @@ impl<'a, W: Write> Terminal<'a, W> {
             }
         }
         if self.is_over && !is_person {
-            match lines.recv_timeout(LAST_LINES) {
+            match lines.recv_timeout(PIPE_END) {
                 Ok(Err(why)) => return Ok(Some(why)),
                 Ok(Ok(Line { text, action, .. })) if action != Action::Quit => {
                     self.refuse(&format!("the session has ended: not sent from {text:?} on"))?;
                 }
-                _ => {}
+                // The writer of the pipe may send further lines, and must learn that nobody reads.
+                Err(RecvTimeoutError::Timeout) => {
+                    return Ok(Some("the session has ended before the input".to_owned()));
+                }
+                Ok(Ok(_)) | Err(RecvTimeoutError::Disconnected) => {}
             }
         }
         Ok(None)
