@@ -7,6 +7,8 @@
 use std::collections::VecDeque;
 use std::time::{Duration, Instant};
 
+use super::lockstep::{FEED, Item};
+
 /// A quiet feed has a heartbeat each second, and one may be lost.
 const BEHIND: Duration = Duration::from_secs(3);
 const CURRENT: Duration = Duration::from_millis(1_500);
@@ -24,7 +26,9 @@ const PAUSE: Duration = Duration::from_secs(1);
 pub(super) struct Backlog {
     /// Whether the day's last message has been pushed.
     pub(super) is_complete: bool,
-    messages: VecDeque<(u64, Box<[u8]>)>,
+    /// The sequence number and the size of each message. `bytes` has them one after another.
+    messages: VecDeque<(u64, usize)>,
+    bytes: VecDeque<u8>,
     /// Sequence number of the first message that the strategy has not seen.
     next: u64,
     /// The sequence number of a datagram, and a time before its arrival.
@@ -41,12 +45,12 @@ pub(super) struct Backlog {
 impl Backlog {
     /// Begins after a snapshot that was requested at `current_at`.
     pub(super) fn new(next: u64, current_at: Instant) -> Self {
-        let (messages, checkpoints) = (VecDeque::new(), VecDeque::new());
         Self {
             is_complete: false,
-            messages,
+            messages: VecDeque::new(),
+            bytes: VecDeque::new(),
             next,
-            checkpoints,
+            checkpoints: VecDeque::new(),
             current_at,
             behind_at: None,
             held_since: current_at,
@@ -55,7 +59,8 @@ impl Backlog {
     }
 
     pub(super) fn push(&mut self, sequence: u64, message: &[u8]) {
-        self.messages.push_back((sequence, message.into()));
+        self.messages.push_back((sequence, message.len()));
+        self.bytes.extend(message);
     }
 
     /// Notes that the datagram with this sequence number arrived after `time`.
@@ -67,11 +72,18 @@ impl Backlog {
         }
     }
 
-    pub(super) fn pop(&mut self) -> Option<Box<[u8]>> {
-        let (sequence, message) = self.messages.pop_front()?;
+    /// Appends the next message to `items`, with this time. Returns whether there was one.
+    pub(super) fn pop_into(&mut self, time: u64, items: &mut Vec<u8>) -> bool {
+        let Some((sequence, size)) = self.messages.pop_front() else { return false };
+        if self.bytes.as_slices().0.len() < size {
+            // The message wraps around the end of the ring, which happens once in each round.
+            self.bytes.make_contiguous();
+        }
+        Item { kind: FEED, time, message: &self.bytes.as_slices().0[..size] }.append_to(items);
+        self.bytes.drain(..size);
         self.next = sequence + 1;
         self.renew();
-        Some(message)
+        true
     }
 
     /// Whether the first timer still waits for messages that had arrived when it fell `due`.
@@ -158,7 +170,7 @@ mod tests {
             backlog.checkpoint(tick, now);
             backlog.push(tick, b"A");
             if takes_message(tick) {
-                backlog.pop();
+                backlog.pop_into(0, &mut Vec::new());
             }
         })
     }
@@ -209,7 +221,9 @@ mod tests {
                 backlog.fired_at = Some(now);
                 fired.push(tick);
             }
-            (0..speed).for_each(|_| drop(backlog.pop()));
+            for _ in 0..speed {
+                backlog.pop_into(0, &mut Vec::new());
+            }
         }
         fired
     }

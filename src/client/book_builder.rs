@@ -3,9 +3,9 @@
 //! Keeps each resting order and its place in time priority. A message that contradicts this state
 //! is counted as an anomaly, and the books are marked incomplete; nothing is guessed.
 
-use std::collections::HashMap;
 use std::fmt;
 
+use foldhash::HashMap;
 use rialto_protocol::types::{
     BookDumpHeader, BookDumpOrder, OrderRef, Price, Quantity, Symbol, write_book_dump,
 };
@@ -32,6 +32,21 @@ struct Resting {
     shares: u32,
 }
 
+/// Shares that come to a price level or, if negative, leave it.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Change {
+    pub(super) locate: u16,
+    pub(super) buy: bool,
+    pub(super) price: u32,
+    pub(super) shares: i64,
+}
+
+impl Resting {
+    const fn change(&self, shares: i64) -> Change {
+        Change { locate: self.locate, buy: self.buy, price: self.price, shares }
+    }
+}
+
 impl BookBuilder {
     /// Creates a builder without any book.
     #[must_use]
@@ -41,48 +56,55 @@ impl BookBuilder {
 
     /// Applies the feed's next message.
     pub fn apply(&mut self, message: &[u8]) {
-        let known = match Message::parse(message) {
-            Ok(Message::StockDirectory(m)) => {
+        match Message::parse(message) {
+            Ok(message) => self.apply_parsed(message, |_| {}),
+            Err(_) => self.anomalies += 1,
+        }
+    }
+
+    /// As [`BookBuilder::apply`], and passes each change of a price level to `each`.
+    pub(super) fn apply_parsed(&mut self, message: Message<'_>, mut each: impl FnMut(Change)) {
+        let each = &mut each;
+        let known = match message {
+            Message::StockDirectory(m) => {
                 self.symbols.insert(m.header.locate.get(), m.symbol);
                 true
             }
-            Ok(Message::AddOrder(m)) => self.add(m),
-            Ok(Message::AttributedOrder(m)) => self.add(&m.order),
-            Ok(Message::OrderExecuted(m)) => {
-                self.reduce(m.header.locate.get(), m.order_ref.get(), m.shares.get())
+            Message::AddOrder(m) => self.add(m, each),
+            Message::AttributedOrder(m) => self.add(&m.order, each),
+            Message::OrderExecuted(m) => {
+                self.reduce(m.header.locate.get(), m.order_ref.get(), m.shares.get(), each)
             }
-            Ok(Message::OrderCancel(m)) => {
-                self.reduce(m.header.locate.get(), m.order_ref.get(), m.shares.get())
+            Message::OrderCancel(m) => {
+                self.reduce(m.header.locate.get(), m.order_ref.get(), m.shares.get(), each)
             }
-            Ok(Message::OrderDelete(m)) => {
-                let gone = self.orders.remove(&m.order_ref.get());
+            Message::OrderDelete(m) => {
+                let gone = self.remove(m.order_ref.get(), each);
                 gone.is_some_and(|order| order.locate == m.header.locate.get())
             }
-            Ok(Message::OrderReplace(m)) => self.replace(m),
-            Ok(Message::OrderExecutedWithPrice(m)) => {
-                self.reduce(m.header.locate.get(), m.order_ref.get(), m.shares.get())
+            Message::OrderReplace(m) => self.replace(m, each),
+            Message::OrderExecutedWithPrice(m) => {
+                self.reduce(m.header.locate.get(), m.order_ref.get(), m.shares.get(), each)
             }
             // Executions of non-displayed orders and status messages change no displayed book.
-            Ok(
-                Message::SystemEvent(_)
-                | Message::TradingAction(_)
-                | Message::ShortSaleRestriction(_)
-                | Message::Trade(_)
-                | Message::CrossTrade(_)
-                | Message::BrokenTrade(_)
-                | Message::Imbalance(_)
-                | Message::Other(b'J'),
-            ) => true,
+            Message::SystemEvent(_)
+            | Message::TradingAction(_)
+            | Message::ShortSaleRestriction(_)
+            | Message::Trade(_)
+            | Message::CrossTrade(_)
+            | Message::BrokenTrade(_)
+            | Message::Imbalance(_)
+            | Message::Other(b'J') => true,
             // This exchange sends no other type. One could change a book in a way that is not known
             // here.
-            Ok(Message::Other(_)) | Err(_) => false,
+            Message::Other(_) => false,
         };
         if !known {
             self.anomalies += 1;
         }
     }
 
-    fn add(&mut self, add: &AddOrder) -> bool {
+    fn add(&mut self, add: &AddOrder, each: &mut impl FnMut(Change)) -> bool {
         let locate = add.header.locate.get();
         self.arrivals += 1;
         let order = Resting {
@@ -92,22 +114,30 @@ impl BookBuilder {
             price: add.price.get(),
             shares: add.shares.get(),
         };
-        let is_new = self.orders.insert(add.order_ref.get(), order).is_none();
+        let is_new = self.insert(add.order_ref.get(), order, each);
         is_new && self.symbols.get(&locate) == Some(&add.symbol)
     }
 
-    fn reduce(&mut self, locate: u16, order_ref: u64, shares: u32) -> bool {
+    fn reduce(
+        &mut self,
+        locate: u16,
+        order_ref: u64,
+        shares: u32,
+        each: &mut impl FnMut(Change),
+    ) -> bool {
         let Some(order) = self.orders.get_mut(&order_ref) else { return false };
         let fits = order.locate == locate && shares <= order.shares;
-        order.shares = order.shares.saturating_sub(shares);
+        let gone = shares.min(order.shares);
+        each(order.change(-i64::from(gone)));
+        order.shares -= gone;
         if order.shares == 0 {
             self.orders.remove(&order_ref);
         }
         fits
     }
 
-    fn replace(&mut self, replace: &OrderReplace) -> bool {
-        let Some(original) = self.orders.remove(&replace.original.get()) else { return false };
+    fn replace(&mut self, replace: &OrderReplace, each: &mut impl FnMut(Change)) -> bool {
+        let Some(original) = self.remove(replace.original.get(), each) else { return false };
         let renamed = replace.original != replace.order_ref;
         self.arrivals += 1;
         let order = Resting {
@@ -116,8 +146,26 @@ impl BookBuilder {
             shares: replace.shares.get(),
             ..original
         };
-        let is_new = self.orders.insert(replace.order_ref.get(), order).is_none();
+        let is_new = self.insert(replace.order_ref.get(), order, each);
         renamed && is_new && original.locate == replace.header.locate.get()
+    }
+
+    /// Returns whether the reference is new.
+    fn insert(&mut self, order_ref: u64, order: Resting, each: &mut impl FnMut(Change)) -> bool {
+        each(order.change(order.shares.into()));
+        let Some(displaced) = self.orders.insert(order_ref, order) else { return true };
+        each(displaced.change(-i64::from(displaced.shares)));
+        false
+    }
+
+    fn remove(&mut self, order_ref: u64, each: &mut impl FnMut(Change)) -> Option<Resting> {
+        let order = self.orders.remove(&order_ref)?;
+        each(order.change(-i64::from(order.shares)));
+        Some(order)
+    }
+
+    pub(super) fn has_order(&self, order_ref: OrderRef) -> bool {
+        self.orders.contains_key(&order_ref.0)
     }
 
     /// Number of instruments announced by the feed.

@@ -63,6 +63,14 @@ pub enum ClientError {
     NotMulticast(std::net::Ipv4Addr),
 }
 
+impl ClientError {
+    /// The error of a request that is not sent.
+    pub(super) fn invalid(why: String) -> Self {
+        let source = io::Error::new(io::ErrorKind::InvalidInput, why);
+        Self::Io { action: "send the request", source }
+    }
+}
+
 fn refusal(reason: LoginReject) -> &'static str {
     match reason {
         LoginReject::NotAuthorized => "unknown user or wrong secret for it",

@@ -1,209 +1,117 @@
-//! The sockets of a live venue, turned into the items that a lockstep replay sends.
+//! The link to a live venue: puts its answers, its feed and the timers in order, as the items that
+//! a lockstep replay sends.
 
-use std::fs;
-use std::io::{self, Write as _};
-use std::net::{Ipv4Addr, SocketAddrV4, UdpSocket};
 use std::os::fd::AsFd as _;
-use std::path::Path;
-use std::str::FromStr;
 use std::time::{Duration, Instant};
 
-use rialto_protocol::types::{Nanos, SessionId};
+use rialto_protocol::wire::inquiry::{Answer, Question};
 use rialto_protocol::wire::ouch::{AccountQuery, Outbound};
-use rialto_runtime::sys::wait::any_readable;
-use serde_json::Value;
+use rialto_runtime::sys::wait::readable;
 
-use super::backlog::Backlog;
-use super::failover::SILENCE_MAX;
-use super::lockstep::{END, FEED, Item, OUCH, TIME};
-use super::snapshot::read_snapshot_within;
-use super::unanswered::{MARK, Unanswered};
-use super::{
-    Addresses, ClientError, Credentials, FeedItem, FeedRecovery, FeedSocket, Incoming, Protocol,
-    SessionClient, SnapshotEnd,
-};
+use super::ClientError;
+use super::clock::Clock;
+use super::lockstep::{END, Item, OUCH, TIME};
+use super::port::{POLL, Port, warn};
+use super::settings::CredentialsFile;
+use super::subscription::{Subscription, feed_failed};
 
-const TIMEOUT: Duration = Duration::from_secs(30);
-/// The interval of heartbeat checks and of repeated retransmission requests.
-const POLL: Duration = Duration::from_millis(20);
-/// How long the feed's end may come after that of the OUCH session.
-const CLOSE: Duration = Duration::from_secs(1);
 /// A timer that is later than this was missed: the program stood still.
 const MISSED_NANOS: u64 = 50_000_000;
 /// How long the strategy works on the backlog before the sockets are read again.
 const TURN_NANOS: u64 = 1_000_000;
-/// Datagrams that are read in one turn.
-const READS_MAX: usize = 1_024;
 
 #[derive(Debug)]
 pub(super) struct Live {
-    session: SessionClient,
-    /// The feed's group, and the socket for retransmissions.
-    sockets: [UdpSocket; 2],
-    requests: Addresses,
-    recovery: FeedRecovery,
-    backlog: Backlog,
-    /// When the group's socket was last empty.
-    drained_at: Instant,
-    /// A time of the venue, and when it was heard.
-    clock: (u64, Instant),
-    unanswered: Unanswered,
-    /// When the session was last read, and whether that brought the answer to a mark.
-    read: (u64, bool),
+    pub(super) port: Port,
+    feed: Option<Subscription>,
+    /// When the session was last read.
+    read_at: u64,
+    /// The mark that the first timer waits for, until that timer has had its chance to fire.
+    timer_mark: Option<u64>,
     /// An error that waits until the strategy has seen the messages before it.
     failure: Option<ClientError>,
-    has_ended: bool,
-}
-
-fn unreadable(why: &dyn ToString) -> ClientError {
-    ClientError::Io {
-        action: "read the credentials file",
-        source: io::Error::other(why.to_string()),
-    }
-}
-
-fn setting<T: FromStr>(all: &Value, table: &str, key: &str) -> Result<T, ClientError> {
-    let value = all[table][key].as_str().and_then(|text| text.parse().ok());
-    value.ok_or_else(|| unreadable(&format!("{table}.{key} is missing or invalid")))
-}
-
-fn feed_failed(source: io::Error) -> ClientError {
-    ClientError::Io { action: "follow the feed", source }
-}
-
-fn log_in(all: &Value) -> Result<SessionClient, ClientError> {
-    let user: String = setting(all, "ouch", "user")?;
-    let login = Credentials::new(&user, &setting::<String>(all, "secrets", &user)?);
-    let login = login.ok_or_else(|| unreadable(&"the user or its secret is too long"))?;
-    let addresses = setting(all, "ouch", "address")?;
-    let today = SessionId::BLANK;
-    match SessionClient::login_at_leader(Protocol::Soup, &addresses, login, today, 0, TIMEOUT) {
-        // Strategies match on this error to wait for a trading day.
-        Err(ClientError::RefusedBecause(reason, _)) => Err(ClientError::Refused(reason)),
-        result => result,
-    }
-}
-
-/// Appends the snapshot of the first server that gives a whole one.
-fn append_snapshot(
-    servers: &Addresses,
-    time: u64,
-    items: &mut Vec<u8>,
-) -> Result<SnapshotEnd, ClientError> {
-    let timeout = if servers.only().is_some() { TIMEOUT } else { SILENCE_MAX };
-    let start = items.len();
-    let mut result = Err(ClientError::Closed);
-    for &server in servers.all() {
-        items.truncate(start);
-        result = read_snapshot_within(server, timeout, |message| {
-            Item { kind: FEED, time, message }.append_to(items);
-        });
-        if result.is_ok() {
-            break;
-        }
-    }
-    result
+    /// Whether the feed was read to its end, after that of the session.
+    has_finished: bool,
 }
 
 impl Live {
-    /// Appends a snapshot to `items`. Also returns the port's next user reference number.
-    pub(super) fn open(file: &Path, items: &mut Vec<u8>) -> Result<(Self, u32), ClientError> {
-        let bytes =
-            fs::read(file).map_err(|why| unreadable(&format!("{}: {why}", file.display())))?;
-        let text = rialto_text::file::decode(&bytes).map_err(|why| unreadable(&why))?;
-        let all = &serde_json::from_str(&text).map_err(|why| unreadable(&why))?;
-        let mut session = log_in(all)?;
-        session.send(&[AccountQuery::KIND])?;
-        let (time, number) = loop {
-            let Some(Incoming::Message { message, .. }) = session.receive(TIMEOUT)? else {
-                return Err(ClientError::Timeout {
-                    what: "answer to the Account Query",
-                    after: TIMEOUT,
-                });
-            };
-            if let Ok(Outbound::AccountAnswer(answer, _)) = Outbound::parse(message) {
-                break (answer.timestamp.get(), answer.next_user_ref_num.get());
-            }
+    /// Reads the port's day so far, and passes it to `learn`, part by part. Also returns the port's
+    /// next user reference number.
+    pub(super) fn open(
+        mut port: Port,
+        mut learn: impl FnMut(&mut Port, &mut Vec<u8>) -> Result<(), ClientError>,
+    ) -> Result<(Self, u32), ClientError> {
+        let mut items = Vec::new();
+        let is_session = |answer: &Answer| matches!(answer, Answer::Session { .. });
+        let Some(Answer::Session { next, .. }) =
+            port.ask(Question::Session, &mut items, is_session)?
+        else {
+            return Err(ClientError::Closed);
         };
-        let clock = (time, Instant::now());
-        let group: SocketAddrV4 = setting(all, "feed", "group")?;
-        let feed = if group.ip().is_multicast() {
-            FeedSocket::join(group, setting(all, "feed", "interface")?)
-        } else {
-            FeedSocket::unicast(group)
+        while port.session.next_sequence() < next.into() && !port.has_ended {
+            learn(&mut port, &mut items)?;
+            items.clear();
+            port.read(POLL, &mut items)?;
+        }
+        learn(&mut port, &mut items)?;
+        items.clear();
+
+        // No answer to an earlier program's query can follow now.
+        port.queue(&[AccountQuery::KIND])?;
+        port.read_until(&mut items, |port| Ok(port.unanswered.is_empty()))?;
+        let answer = Item::all_of(&items).find_map(|item| match Outbound::parse(item.message) {
+            Ok(Outbound::AccountAnswer(answer, _)) if item.kind == OUCH => Some(*answer),
+            _ => None,
+        });
+        let answer = answer.ok_or(ClientError::Closed)?;
+        port.clock = Clock::starting_at(answer.timestamp.get());
+        learn(&mut port, &mut items)?;
+        let live = Self {
+            read_at: port.clock.now(),
+            port,
+            feed: None,
+            timer_mark: None,
+            failure: None,
+            has_finished: false,
         };
-        let sockets = [
-            feed?.into_socket(),
-            UdpSocket::bind((Ipv4Addr::UNSPECIFIED, 0)).map_err(feed_failed)?,
-        ];
-        sockets.iter().try_for_each(|it| it.set_nonblocking(true)).map_err(feed_failed)?;
-        let end = append_snapshot(&setting(all, "feed", "snapshots")?, time, items)?;
-        let mut recovery = FeedRecovery::behind_snapshot();
-        recovery.begin(end.session, end.next, &mut |_| {});
-        Ok((
-            Self {
-                session,
-                sockets,
-                requests: setting(all, "feed", "requests")?,
-                recovery,
-                backlog: Backlog::new(end.next, clock.1),
-                drained_at: clock.1,
-                clock,
-                unanswered: Unanswered::default(),
-                read: (time, false),
-                failure: None,
-                has_ended: false,
-            },
-            number,
-        ))
+        Ok((live, answer.next_user_ref_num.get()))
     }
 
-    /// After the session's end a message is dropped, as one in flight would be. `close` names both.
-    pub(super) fn send(&mut self, message: &[u8]) -> Result<(), ClientError> {
-        self.unanswered.sent(message);
-        if self.has_ended { Ok(()) } else { self.session.send(message) }
-    }
-
-    fn mark(&mut self) -> Result<(), ClientError> {
-        self.unanswered.marked();
-        self.session.send(&MARK)
+    /// Joins the feed, and appends its snapshot to `items`.
+    pub(super) fn subscribe(
+        &mut self,
+        file: &CredentialsFile,
+        items: &mut Vec<u8>,
+    ) -> Result<(), ClientError> {
+        self.feed = Some(Subscription::open(file, self.port.clock.start, items)?);
+        Ok(())
     }
 
     /// Appends the answers to all requests and the end, and names the requests that have none.
     pub(super) fn close(&mut self, items: &mut Vec<u8>) -> Result<(), ClientError> {
-        let heard = if self.has_ended { Ok(()) } else { self.await_answers(items) };
-        self.has_ended = true;
-        Item { kind: END, time: self.now(), message: &[] }.append_to(items);
-        self.unanswered.give_up(heard)
-    }
-
-    fn await_answers(&mut self, items: &mut Vec<u8>) -> Result<(), ClientError> {
-        let start = Instant::now();
-        self.read_session(Duration::ZERO, items)?;
-        if !self.has_ended {
-            self.mark()?;
-        }
-        while self.unanswered.has_mark() && !self.has_ended {
-            if start.elapsed() > TIMEOUT {
-                return Err(ClientError::Timeout { what: "answer", after: TIMEOUT });
-            }
-            self.read_session(POLL, items)?;
-        }
-        Ok(())
-    }
-
-    fn now(&self) -> u64 {
-        self.clock.0 + u64::try_from(self.clock.1.elapsed().as_nanos()).unwrap_or(0)
+        let heard = self.port.mark().and_then(|mark| {
+            self.port.read_until(items, |port| Ok(port.unanswered.has_heard(mark)))
+        });
+        self.port.has_ended = true;
+        Item { kind: END, time: self.port.clock.now(), message: &[] }.append_to(items);
+        self.port.unanswered.give_up(heard)
     }
 
     pub(super) fn age(&self) -> Duration {
-        self.backlog.age(Instant::now())
+        self.feed.as_ref().map_or_default(|feed| feed.backlog.age(Instant::now()))
     }
 
     /// Warns if the strategy has fallen behind.
     pub(super) fn watch(&mut self) {
-        if let Some(line) = self.backlog.watch(Instant::now()) {
-            let _no_reader = writeln!(io::stderr(), "rialto: {line}");
+        if let Some(line) = self.feed.as_mut().and_then(|it| it.backlog.watch(Instant::now())) {
+            warn(&line);
+        }
+    }
+
+    /// Keeps an error for the next [`Live::poll`].
+    pub(super) fn fail_later(&mut self, result: Result<(), ClientError>) {
+        if let Err(error) = result {
+            self.failure.get_or_insert(error);
         }
     }
 
@@ -215,142 +123,91 @@ impl Live {
         items: &mut Vec<u8>,
     ) -> Result<(), ClientError> {
         self.failure.take().map_or(Ok(()), Err)?;
-        let now = self.now();
-        if !self.backlog.is_empty() && (self.has_ended || now - self.read.0 < TURN_NANOS) {
-            self.deliver(now, items);
+        let now = self.port.clock.now();
+        if self.port.has_ended {
+            return self.finish(now, items);
+        }
+        if now - self.read_at < TURN_NANOS && self.deliver(now, items) {
             return Ok(());
         }
-        if self.has_ended {
-            Item { kind: END, time: now, message: &[] }.append_to(items);
+        if self.awaits_mark() {
+            let listened = self.listen(None, items);
+            self.fail_later(listened);
             return Ok(());
         }
-        if let Some(due) = timer.filter(|due| *due <= self.read.0 && !self.unanswered.has_mark())
+        let is_marked = self.timer_mark.take().is_some();
+        if let Some(due) = timer.filter(|due| *due <= self.read_at && self.port.is_drained)
             && !self.holds_timer(due, now)?
         {
             // A timer waits for the answers to all that was sent before it. If it was missed, fills
             // of resting orders may be on their way too.
             let is_prompt = now - due < MISSED_NANOS
-                && self.unanswered.is_empty()
-                && !self.session.is_resuming();
-            if std::mem::take(&mut self.read.1) || is_prompt {
-                self.backlog.fired_at = Some(self.instant(now));
+                && self.port.unanswered.is_empty()
+                && !self.port.session.is_resuming();
+            if is_marked || is_prompt {
+                let fired_at = self.port.clock.instant(now);
+                if let Some(feed) = &mut self.feed {
+                    feed.backlog.fired_at = Some(fired_at);
+                }
                 Item { kind: TIME, time: now, message: &[] }.append_to(items);
-                return Ok(());
+            } else {
+                self.timer_mark = Some(self.port.mark()?);
             }
-            self.mark()?;
+            return Ok(());
         }
-        self.failure = self.listen(timer.filter(|_| !self.unanswered.has_mark()), items).err();
+        let listened = self.listen(timer, items);
+        self.fail_later(listened);
         Ok(())
+    }
+
+    fn awaits_mark(&self) -> bool {
+        self.timer_mark.is_some_and(|mark| !self.port.unanswered.has_heard(mark))
     }
 
     fn holds_timer(&mut self, due: u64, now: u64) -> Result<bool, ClientError> {
-        self.read_feed()?;
-        let [due, now] = [due, now].map(|time| self.instant(time));
-        Ok(self.backlog.holds_timer(due, now, self.recovery.is_missing()))
-    }
-
-    /// A time of the venue on this host's clock.
-    fn instant(&self, time: u64) -> Instant {
-        self.clock.1 + Duration::from_nanos(time.saturating_sub(self.clock.0))
+        let [due, now] = [due, now].map(|time| self.port.clock.instant(time));
+        let Some(feed) = &mut self.feed else { return Ok(false) };
+        feed.read()?;
+        let has_gap = feed.has_gap();
+        Ok(feed.backlog.holds_timer(due, now, has_gap))
     }
 
     /// Appends one message at most, because a message counts as seen once it leaves the backlog.
-    fn deliver(&mut self, time: u64, items: &mut Vec<u8>) {
-        if let Some(message) = &self.backlog.pop() {
-            Item { kind: FEED, time, message }.append_to(items);
-        }
+    /// Returns whether there was one.
+    fn deliver(&mut self, time: u64, items: &mut Vec<u8>) -> bool {
+        self.feed.as_mut().is_some_and(|feed| feed.backlog.pop_into(time, items))
     }
 
     fn listen(&mut self, timer: Option<u64>, items: &mut Vec<u8>) -> Result<(), ClientError> {
-        let left = timer.map_or(POLL, |due| Duration::from_nanos(due.saturating_sub(self.now())));
-        if self.backlog.is_empty() {
-            let [group, requests] = &self.sockets;
-            any_readable([self.session.as_fd(), group.as_fd(), requests.as_fd()], left.min(POLL))
-                .map_err(feed_failed)?;
+        self.port.flush()?;
+        let left = timer
+            .map_or(POLL, |due| Duration::from_nanos(due.saturating_sub(self.port.clock.now())));
+        let session = self.port.session.as_fd();
+        match &self.feed {
+            _ if !self.port.is_drained => Ok(()),
+            Some(feed) if !feed.backlog.is_empty() => Ok(()),
+            Some(feed) => feed.wait(session, left.min(POLL)),
+            None => readable(session, left.min(POLL)),
         }
-        self.read_feed()?;
-        self.deliver(self.now(), items);
-        self.read_session(Duration::ZERO, items)?;
-        if self.has_ended { self.finish() } else { Ok(()) }
+        .map_err(feed_failed)?;
+        if let Some(feed) = &mut self.feed {
+            feed.read()?;
+        }
+        self.read_at = self.port.clock.now();
+        self.deliver(self.read_at, items);
+        self.port.read(Duration::ZERO, items)
     }
 
-    /// Waits this long for a first message, and appends all that have arrived.
-    fn read_session(&mut self, mut wait: Duration, items: &mut Vec<u8>) -> Result<(), ClientError> {
-        self.read = (self.now(), false);
-        let resumptions = self.session.resumptions();
-        while let Some(incoming) = self.session.receive(std::mem::take(&mut wait))? {
-            let Incoming::Message { message, .. } = incoming else {
-                self.has_ended = true;
-                break;
-            };
-            if self.unanswered.heard(message) {
-                self.read.1 = true;
-            } else {
-                Item { kind: OUCH, time: self.read.0, message }.append_to(items);
-            }
+    /// Appends the feed's next message after the session's end, and after the last one the end.
+    fn finish(&mut self, time: u64, items: &mut Vec<u8>) -> Result<(), ClientError> {
+        if !std::mem::replace(&mut self.has_finished, true)
+            && let Some(feed) = &mut self.feed
+        {
+            feed.finish()?;
         }
-        if self.session.resumptions() != resumptions {
-            // The new leader ignores a request that the former one has carried out.
-            self.unanswered.messages().try_for_each(|message| self.session.queue(message))?;
-            self.session.flush()?;
+        if !self.deliver(time, items) {
+            Item { kind: END, time, message: &[] }.append_to(items);
         }
         Ok(())
-    }
-
-    /// The feed may lag behind OUCH, and its end has the closing auction.
-    fn finish(&mut self) -> Result<(), ClientError> {
-        let start = Instant::now();
-        while !self.backlog.is_complete && start.elapsed() < CLOSE {
-            any_readable(self.sockets.each_ref().map(UdpSocket::as_fd), POLL)
-                .map_err(feed_failed)?;
-            self.read_datagrams()?;
-        }
-        Ok(())
-    }
-
-    /// Reads ahead of the strategy, because only an empty socket dates the next datagram.
-    fn read_feed(&mut self) -> Result<(), ClientError> {
-        for _ in 0..READS_MAX {
-            if self.backlog.is_full() || !self.read_datagrams()? || self.backlog.is_complete {
-                break;
-            }
-        }
-        Ok(())
-    }
-
-    /// Reads at most one datagram from each socket. Returns whether the group had one.
-    fn read_datagrams(&mut self) -> Result<bool, ClientError> {
-        let (time, mut is_lost, mut datagram) = (self.now(), false, [0; 2_048]);
-        let before = Instant::now();
-        let size = self.sockets[0].recv(&mut datagram).ok();
-        match size.map(|size| self.recovery.sequence_if_new(&datagram[..size])) {
-            Some(Some(sequence)) => self.backlog.checkpoint(sequence, self.drained_at),
-            Some(None) => {}
-            None => self.drained_at = before,
-        }
-        let each = &mut |item: FeedItem<'_>| match item {
-            FeedItem::Message { sequence, message } => self.backlog.push(sequence, message),
-            FeedItem::Gap { .. } => is_lost = true,
-            FeedItem::EndOfSession => self.backlog.is_complete = true,
-            FeedItem::SessionBegan(_) => {}
-        };
-        if let Some(size) = size {
-            self.recovery.take(&datagram[..size], each);
-        }
-        if let Ok(size) = self.sockets[1].recv(&mut datagram) {
-            self.recovery.take(&datagram[..size], each);
-        }
-        if let Some(request) = self.recovery.request(Nanos(time)) {
-            // One host that can be reached is enough.
-            let sent = self.requests.all().iter().map(|to| self.sockets[1].send_to(&request, to));
-            sent.reduce(Result::or).transpose().map_err(feed_failed)?;
-        }
-        self.recovery.give_up(each);
-        if is_lost {
-            return Err(feed_failed(io::Error::other(
-                "messages are lost, and feed.requests does not answer",
-            )));
-        }
-        Ok(size.is_some())
     }
 }

@@ -49,6 +49,15 @@ impl<'a> Item<'a> {
         Some(Self { kind, time: u64::from_be_bytes(*time), message })
     }
 
+    /// The whole items of some bytes.
+    pub(super) fn all_of(mut bytes: &'a [u8]) -> impl Iterator<Item = Self> {
+        std::iter::from_fn(move || {
+            let item = Self::first_of(bytes)?;
+            bytes = &bytes[item.size()..];
+            Some(item)
+        })
+    }
+
     #[must_use]
     pub const fn size(&self) -> usize {
         HEADER_BYTES + self.message.len()

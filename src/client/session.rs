@@ -22,9 +22,10 @@ use super::{Addresses, ClientError, Credentials, SoupClient, UfoClient};
 ///
 /// # Failover
 ///
-/// A session over UFO, or with several addresses, follows the leader by itself. It logs in again
-/// when the leader is gone or has been silent for 3 seconds, and looks for the new one for up to 30
-/// seconds. It does not after another login has taken its port, or the exchange has ended it.
+/// A session of [`SessionClient::login_at_leader`], and every session over UFO, follows the leader
+/// by itself. It logs in again when the connection is lost or has been silent for 3 seconds, and
+/// looks for the leader for up to 30 seconds. It does not after another login has taken its port,
+/// or the exchange has ended it.
 ///
 /// [`SessionClient::receive`] then returns the messages that were missed, and after them `None`, at
 /// which [`SessionClient::resumptions`] rises. **Send the unanswered requests again then,** in
@@ -106,10 +107,20 @@ impl SessionClient {
         sequence: u64,
         timeout: Duration,
     ) -> Result<Self, ClientError> {
-        Self::login_at_leader(protocol, &address.into(), credentials, session, sequence, timeout)
+        let way = match protocol {
+            Protocol::Soup => {
+                let login = request(credentials, session, sequence);
+                Way::Soup(SoupSession::login_at(address, &login, timeout)?)
+            }
+            Protocol::Ufo => {
+                Way::Ufo(UfoClient::login(address, credentials, session, sequence, timeout)?)
+            }
+        };
+        Ok(Self { way })
     }
 
-    /// Like [`SessionClient::login_by`], at whichever of these addresses the leader answers.
+    /// Like [`SessionClient::login_by`], at whichever of these addresses the leader answers. Host
+    /// names are resolved again in each round of a search for the leader.
     ///
     /// Over UFO the login goes to all of them at once. Over SoupBinTCP they are tried in turn, and
     /// each of several gets 1 second to connect and 3 seconds to answer.
@@ -138,6 +149,13 @@ impl SessionClient {
             )?),
         };
         Ok(Self { way })
+    }
+
+    /// Sets how long a session over SoupBinTCP looks for a new leader.
+    pub(super) const fn set_patience(&mut self, patience: Duration) {
+        if let Way::Soup(soup) = &mut self.way {
+            soup.set_patience(patience);
+        }
     }
 
     /// The session's id.

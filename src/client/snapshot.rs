@@ -6,7 +6,8 @@ use std::time::{Duration, Instant};
 use rialto_protocol::types::{PortName, SessionId};
 use rialto_protocol::wire::soup::{LoginRequest, Packet};
 
-use super::{ClientError, SoupClient};
+use super::failover::SILENCE_MAX;
+use super::{Addresses, ClientError, SoupClient};
 
 /// Timeout of the connection and of each message.
 const WITHIN: Duration = Duration::from_secs(30);
@@ -31,8 +32,27 @@ pub fn read_snapshot(
     read_snapshot_within(address, WITHIN, each)
 }
 
+/// Reads the snapshot of the first server that gives a whole one. `each` adds its messages to a new
+/// `T`.
+pub(super) fn read_any_snapshot<T: Default>(
+    servers: &Addresses,
+    each: impl Fn(&mut T, &[u8]),
+) -> Result<(T, SnapshotEnd), ClientError> {
+    let servers = servers.resolve()?;
+    let timeout = if servers.len() == 1 { WITHIN } else { SILENCE_MAX };
+    let mut failure = ClientError::Closed;
+    for server in servers {
+        let mut messages = T::default();
+        match read_snapshot_within(server, timeout, |message| each(&mut messages, message)) {
+            Ok(end) => return Ok((messages, end)),
+            Err(error) => failure = error,
+        }
+    }
+    Err(failure)
+}
+
 /// As [`read_snapshot`], with this timeout of the connection and of the login.
-pub(super) fn read_snapshot_within(
+fn read_snapshot_within(
     address: SocketAddr,
     login_timeout: Duration,
     mut each: impl FnMut(&[u8]),

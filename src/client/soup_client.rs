@@ -70,6 +70,8 @@ pub struct SoupClient {
     logged_in: bool,
     /// The text of the last debug packet that was skipped and answers no question.
     remark: Option<String>,
+    /// Whether the connection has ended with a reset. The kernel tells that only once.
+    was_reset: bool,
 }
 
 impl SoupClient {
@@ -94,6 +96,7 @@ impl SoupClient {
             peer_timeout: PEER_TIMEOUT,
             logged_in: false,
             remark: None,
+            was_reset: false,
         })
     }
 
@@ -221,7 +224,12 @@ impl SoupClient {
                     let waited = wait::writable(&self.stream, left);
                     waited.map_err(|source| ClientError::Io { action: "send", source })?;
                 }
-                Err(source) => return Err(ClientError::Io { action: "send", source }),
+                Err(source) => {
+                    self.was_reset |= source.kind() == io::ErrorKind::ConnectionReset;
+                    // The packets that have arrived can then still be read.
+                    self.unsent.clear();
+                    return Err(ClientError::Io { action: "send", source });
+                }
             }
         }
         if sent > 0 {
@@ -256,6 +264,10 @@ impl SoupClient {
 
     pub(super) fn remark(&self) -> Option<&str> {
         self.remark.as_deref()
+    }
+
+    pub(super) const fn was_reset(&self) -> bool {
+        self.was_reset
     }
 
     /// Waits until the next packet is at the front of the buffer, and returns its size. Skips
@@ -314,6 +326,7 @@ impl SoupClient {
                 Err(error) if error.kind() == io::ErrorKind::WouldBlock => {}
                 Err(error) if error.kind() == io::ErrorKind::Interrupted => continue,
                 Err(error) if error.kind() == io::ErrorKind::ConnectionReset => {
+                    self.was_reset = true;
                     return Err(ClientError::Closed);
                 }
                 Err(source) => return Err(ClientError::Io { action: "receive", source }),

@@ -1,14 +1,15 @@
-//! A session over SoupBinTCP: numbers the stream's messages and, given the addresses of several
-//! hosts, continues at whichever of them leads.
+//! A session over SoupBinTCP: numbers the stream's messages and, after a lost connection,
+//! continues at whichever of its addresses the leader has.
 
 use std::net::SocketAddr;
 use std::time::{Duration, Instant};
-use std::{mem, thread};
+use std::{io, mem, thread};
 
 use rialto_protocol::types::SessionId;
 use rialto_protocol::wire::inquiry::{Answer, Question};
 use rialto_protocol::wire::soup::{LoginAccepted, LoginRequest, Packet};
 
+use super::addresses::Resolved;
 use super::failover::{SEARCH_TIME_MAX, SILENCE_MAX, no_leader, session_to_resume};
 use super::{Addresses, ClientError, Heard, Incoming, SoupClient};
 
@@ -23,7 +24,7 @@ pub(super) struct SoupSession {
     pub(super) connection: SoupClient,
     pub(super) session: SessionId,
     pub(super) next_sequence: u64,
-    /// `None` with one address: a lost connection is then an error.
+    /// `None` if the session ends with its connection.
     hosts: Option<Hosts>,
     state: State,
     pub(super) resumptions: u32,
@@ -57,10 +58,12 @@ pub(super) enum Answers {
 /// The hosts of a cluster, and the login for them.
 #[derive(Debug)]
 struct Hosts {
-    addresses: Addresses,
+    addresses: Resolved,
     /// The index of the address that is tried next. It stays at the leader's once that is found.
     turn: usize,
     login: LoginRequest,
+    /// How long a search for the leader may take.
+    patience: Duration,
 }
 
 impl SoupSession {
@@ -76,27 +79,38 @@ impl SoupSession {
         }
     }
 
-    /// Logs in at the first address that answers. Each is tried at least once.
+    /// Logs in at this address, for a session that ends with its connection.
+    pub(super) fn login_at(
+        address: SocketAddr,
+        login: &LoginRequest,
+        timeout: Duration,
+    ) -> Result<Self, ClientError> {
+        let mut connection = SoupClient::connect(address, timeout)?;
+        let accepted = connection.login_asking(login, timeout)?;
+        Ok(Self::over(connection, accepted))
+    }
+
+    /// Logs in at the first address that answers, for a session that follows the leader.
     pub(super) fn login(
         addresses: &Addresses,
         login: LoginRequest,
         timeout: Duration,
     ) -> Result<Self, ClientError> {
-        if let Some(address) = addresses.only() {
-            let mut connection = SoupClient::connect(address, timeout)?;
-            let accepted = connection.login_asking(&login, timeout)?;
-            return Ok(Self::over(connection, accepted));
-        }
-        let give_up_at = Instant::now() + timeout;
-        let mut hosts = Hosts { addresses: addresses.clone(), turn: 0, login };
-        loop {
-            if let Some(found) = hosts.try_next()? {
-                hosts.login.session = session_to_resume(login.session, found.session);
-                return Ok(Self { hosts: Some(hosts), ..found });
-            }
-            if hosts.turn == 0 && Instant::now() >= give_up_at {
-                return Err(no_leader(addresses, timeout));
-            }
+        let addresses = Resolved::new(addresses)?;
+        let mut hosts = Hosts { addresses, turn: 0, login, patience: SEARCH_TIME_MAX };
+        let mut found = match *hosts.addresses.all() {
+            // The error of the only address tells more than that of a search.
+            [address] => Self::login_at(address, &login, timeout)?,
+            _ => hosts.find_leader(timeout)?,
+        };
+        found.connection.set_peer_timeout(SILENCE_MAX);
+        hosts.login.session = session_to_resume(login.session, found.session);
+        Ok(Self { hosts: Some(hosts), ..found })
+    }
+
+    pub(super) const fn set_patience(&mut self, patience: Duration) {
+        if let Some(hosts) = &mut self.hosts {
+            hosts.patience = patience;
         }
     }
 
@@ -156,12 +170,14 @@ impl SoupSession {
         // Each error leaves the session ended.
         self.state = match mem::replace(&mut self.state, State::Ended) {
             State::Lost(error) => {
-                let is_silent = matches!(error, ClientError::Timeout { .. });
-                if !is_silent && hosts.still_leads() {
-                    return Err(error);
+                // A lost line or a change of leader ends in a reset or in silence. A host that is
+                // stopped or killed closes in order too, but then answers no login.
+                let is_orderly = is_end_of_connection(&error) && !self.connection.was_reset();
+                if is_orderly && (self.connection.remark().is_some() || hosts.still_leads()) {
+                    return Err(ClientError::Closed);
                 }
                 hosts.pass_turn();
-                State::Searching { give_up_at: Instant::now() + SEARCH_TIME_MAX }
+                State::Searching { give_up_at: Instant::now() + hosts.patience }
             }
             State::Searching { give_up_at } => {
                 hosts.login.sequence = self.next_sequence;
@@ -174,7 +190,7 @@ impl SoupSession {
                     // A name such as `PARKED` has selected the next day.
                     Some(_) => return Err(ClientError::Closed),
                     None if Instant::now() < give_up_at => State::Searching { give_up_at },
-                    None => return Err(no_leader(&hosts.addresses, SEARCH_TIME_MAX)),
+                    None => return Err(no_leader(&hosts.addresses.written, hosts.patience)),
                 }
             }
             State::CatchingUp { end: Some(end) } if self.next_sequence >= end => {
@@ -198,6 +214,8 @@ impl SoupSession {
             _ => return Ok(()),
         }
         match write(&mut self.connection) {
+            // The next reads bring the last messages, such as the end of the day, and then the end.
+            Err(error) if self.hosts.is_some() && is_end_of_connection(&error) => Ok(()),
             Err(error) if self.hosts.is_some() && is_of_connection(&error) => {
                 self.state = State::Lost(error);
                 Ok(())
@@ -213,7 +231,24 @@ impl Hosts {
     }
 
     fn pass_turn(&mut self) {
-        self.turn = (self.turn + 1) % self.addresses.all().len();
+        self.turn += 1;
+        if self.turn == self.addresses.all().len() {
+            self.turn = 0;
+            self.addresses.refresh();
+        }
+    }
+
+    /// Tries the addresses in turn, each at least once.
+    fn find_leader(&mut self, timeout: Duration) -> Result<SoupSession, ClientError> {
+        let give_up_at = Instant::now() + timeout;
+        loop {
+            if let Some(found) = self.try_next()? {
+                return Ok(found);
+            }
+            if self.turn == 0 && Instant::now() >= give_up_at {
+                return Err(no_leader(&self.addresses.written, timeout));
+            }
+        }
     }
 
     /// Tries to log in at the address whose turn it is; `None` if no leader answers there. A
@@ -242,6 +277,17 @@ impl Hosts {
         let answer = SoupClient::connect(self.address(), CONNECT_TIMEOUT)
             .and_then(|mut connection| connection.login(&probe, SILENCE_MAX));
         matches!(answer, Err(ClientError::Refused(_)))
+    }
+}
+
+/// Whether an error says that the other side has closed or reset the connection.
+fn is_end_of_connection(error: &ClientError) -> bool {
+    match error {
+        ClientError::Closed => true,
+        ClientError::Io { source, .. } => {
+            matches!(source.kind(), io::ErrorKind::BrokenPipe | io::ErrorKind::ConnectionReset)
+        }
+        _ => false,
     }
 }
 

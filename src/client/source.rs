@@ -1,19 +1,18 @@
 //! A subscriber's sources of messages: multicast alone, or multicast with the servers that repeat
 //! lost messages.
 
-use std::net::{Ipv4Addr, SocketAddr, SocketAddrV4, UdpSocket};
+use std::io;
 use std::thread::{self, JoinHandle};
 use std::time::{Duration, Instant};
-use std::{io, mem};
 
 use rialto_protocol::types::{Nanos, SessionId, SystemCode};
 use rialto_protocol::wire::itch::Message;
-use rialto_protocol::wire::mold::{PACKET_BYTES_MAX, Request};
+use rialto_protocol::wire::mold::PACKET_BYTES_MAX;
 use rialto_runtime::sys::wait;
 
-use super::{
-    ClientError, FeedCounters, FeedItem, FeedOrder, FeedRecovery, SnapshotEnd, read_snapshot,
-};
+use super::retransmission::Retransmission;
+use super::snapshot::read_any_snapshot;
+use super::{Addresses, ClientError, FeedCounters, FeedItem, FeedOrder, FeedRecovery, SnapshotEnd};
 
 /// How long to wait for an answer before reading the multicast again.
 const ANSWER_TURN: Duration = Duration::from_millis(1);
@@ -33,10 +32,7 @@ pub enum FeedSource {
 #[derive(Debug)]
 pub struct Whole {
     feed: FeedRecovery,
-    /// A socket connected to each re-request server. The first one is asked.
-    servers: Vec<UdpSocket>,
-    /// The sequence of the first message that was last requested.
-    asked: Option<u64>,
+    servers: Option<Retransmission>,
     snapshot: Option<JoinHandle<Result<Snapshot, ClientError>>>,
     started: Instant,
 }
@@ -46,27 +42,22 @@ pub struct Whole {
 pub struct Snapshot {
     end: SnapshotEnd,
     messages: Vec<u8>,
-    /// Number of messages.
-    pub count: u64,
 }
 
 impl FeedSource {
-    /// Recovers lost messages with the servers `requests`, and starts from a snapshot of the
-    /// server `snapshots`, if given.
-    pub fn whole(requests: &[SocketAddrV4], snapshots: Option<SocketAddrV4>) -> io::Result<Self> {
-        let servers = requests.iter().map(|server| {
-            let socket = UdpSocket::bind(SocketAddrV4::new(Ipv4Addr::UNSPECIFIED, 0))?;
-            socket.connect(server)?;
-            socket.set_nonblocking(true)?;
-            Ok::<_, io::Error>(socket)
-        });
+    /// Recovers lost messages from the servers `requests`, and starts from a snapshot of one of
+    /// `snapshots`.
+    pub fn whole(
+        requests: Option<&Addresses>,
+        snapshots: Option<Addresses>,
+    ) -> Result<Self, ClientError> {
+        let servers = requests.map(Retransmission::open).transpose()?;
         let feed = match snapshots {
             Some(_) => FeedRecovery::behind_snapshot(),
             None => FeedRecovery::from_start(),
         };
-        let snapshot = snapshots.map(|server| thread::spawn(move || Snapshot::read(server.into())));
-        let (servers, started) = (servers.collect::<Result<_, _>>()?, Instant::now());
-        Ok(Self::Whole(Box::new(Whole { feed, servers, asked: None, snapshot, started })))
+        let snapshot = snapshots.map(|servers| thread::spawn(move || Snapshot::read(&servers)));
+        Ok(Self::Whole(Box::new(Whole { feed, servers, snapshot, started: Instant::now() })))
     }
 
     /// Takes a datagram of the multicast, and passes on the items that are now in order.
@@ -105,26 +96,18 @@ impl FeedSource {
     /// Requests missing messages, and takes the answers.
     pub fn recover(&mut self, each: &mut dyn FnMut(FeedItem<'_>)) -> io::Result<()> {
         let Self::Whole(whole) = self else { return Ok(()) };
-        let Whole { feed, servers, asked, started, .. } = &mut **whole;
+        let Whole { feed, servers, started, .. } = &mut **whole;
         let mut datagram = [0; PACKET_BYTES_MAX];
         for _ in 0..REQUESTS_AT_ONCE_MAX {
-            for socket in &*servers {
-                while let Ok(size) = socket.recv(&mut datagram) {
-                    feed.take(&datagram[..size], &mut *each);
-                }
+            while let Some(answer) = servers.as_ref().and_then(|it| it.receive(&mut datagram)) {
+                feed.take(answer, &mut *each);
             }
             let now = Nanos(u64::try_from(started.elapsed().as_nanos()).unwrap_or(u64::MAX));
             let Some(request) = feed.request(now) else { break };
             feed.give_up(&mut *each);
-            // A repeated request goes to the next server.
-            let first = Request::parse(&request).ok().map(|request| request.sequence);
-            if mem::replace(asked, first) == first && !servers.is_empty() {
-                servers.rotate_left(1);
-            }
-            if let Some(socket) = servers.first() {
-                // An unreachable server is treated like one that does not answer.
-                let _ = socket.send(&request);
-                wait::readable(socket, ANSWER_TURN)?;
+            if let Some(servers) = servers {
+                servers.send(&request);
+                wait::readable(&*servers, ANSWER_TURN)?;
             }
         }
         Ok(())
@@ -171,15 +154,13 @@ impl FeedSource {
 }
 
 impl Snapshot {
-    fn read(server: SocketAddr) -> Result<Self, ClientError> {
-        let (mut messages, mut count) = (Vec::new(), 0);
-        let end = read_snapshot(server, |message| {
+    fn read(servers: &Addresses) -> Result<Self, ClientError> {
+        let (messages, end) = read_any_snapshot(servers, |messages: &mut Vec<u8>, message| {
             let length = u16::try_from(message.len()).expect("a packet's length has 16 bits");
             messages.extend_from_slice(&length.to_be_bytes());
             messages.extend_from_slice(message);
-            count += 1;
         })?;
-        Ok(Self { end, messages, count })
+        Ok(Self { end, messages })
     }
 
     /// Whether the snapshot's day has ended.

@@ -105,9 +105,10 @@ impl UfoClient {
     ) -> Result<Self, ClientError> {
         let Credentials { name, secret } = credentials;
         let now = Instant::now();
+        let socket = UfoSocket::open(addresses)?;
         let mut client = Self {
-            socket: UfoSocket::open(addresses)?,
-            leader: addresses.all()[0],
+            leader: socket.addresses().all()[0],
+            socket,
             login: LoginRequest { name, secret, session },
             state: State::Up,
             resumptions: 0,
@@ -419,9 +420,13 @@ impl UfoClient {
             if self.last_received.elapsed() < SILENCE_MAX {
                 return Err(ClientError::Refused(LoginReject::NotAuthorized));
             }
-            return Err(no_leader(self.socket.addresses(), SEARCH_TIME_MAX));
+            return Err(no_leader(&self.socket.addresses().written, SEARCH_TIME_MAX));
         }
-        if self.last_sent.elapsed() >= LOGIN_INTERVAL { self.send_login() } else { Ok(()) }
+        if self.last_sent.elapsed() < LOGIN_INTERVAL {
+            return Ok(());
+        }
+        self.socket.resolve_again();
+        self.send_login()
     }
 
     /// Sends the heartbeat and the request for lost messages, if they are due.

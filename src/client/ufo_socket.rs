@@ -4,13 +4,14 @@ use std::io::{self, ErrorKind};
 use std::net::{Ipv4Addr, SocketAddr, UdpSocket};
 use std::os::fd::{AsFd, BorrowedFd};
 
+use super::addresses::Resolved;
 use super::{Addresses, ClientError};
 
 /// A socket that never blocks. It lasts through failovers, so programs can keep its descriptor.
 #[derive(Debug)]
 pub(super) struct UfoSocket {
     socket: UdpSocket,
-    addresses: Addresses,
+    addresses: Resolved,
 }
 
 /// A datagram at the start of the caller's buffer.
@@ -22,24 +23,29 @@ pub(super) struct Datagram {
 
 impl UfoSocket {
     pub(super) fn open(addresses: &Addresses) -> Result<Self, ClientError> {
-        let failed = |source| ClientError::Connect { address: addresses.all()[0], source };
+        let resolved = Resolved::new(addresses)?;
+        let failed = |source| ClientError::Connect { address: resolved.all()[0], source };
         let socket = UdpSocket::bind((Ipv4Addr::UNSPECIFIED, 0)).map_err(failed)?;
         socket.set_nonblocking(true).map_err(failed)?;
-        let Some(address) = addresses.only() else {
-            return Ok(Self { socket, addresses: addresses.clone() });
+        let Some(address) = addresses.fixed() else {
+            return Ok(Self { socket, addresses: resolved });
         };
         // The kernel then drops the datagrams of other senders. It also resolves `0.0.0.0`.
         socket.connect(address).map_err(failed)?;
-        let addresses = socket.peer_addr().map_err(failed)?.into();
+        let addresses = Resolved::new(&socket.peer_addr().map_err(failed)?.into())?;
         Ok(Self { socket, addresses })
     }
 
-    pub(super) const fn addresses(&self) -> &Addresses {
+    pub(super) const fn addresses(&self) -> &Resolved {
         &self.addresses
     }
 
+    pub(super) fn resolve_again(&mut self) {
+        self.addresses.refresh();
+    }
+
     pub(super) fn send(&self, datagram: &[u8], to: SocketAddr) -> Result<(), ClientError> {
-        let sent = match self.addresses.only() {
+        let sent = match self.addresses.written.fixed() {
             // A connected socket has its route already.
             Some(_) => self.socket.send(datagram),
             None => self.socket.send_to(datagram, to),

@@ -5,7 +5,7 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 use std::{env, thread};
 
-use rialto::client::{Update, Venue};
+use rialto::client::{Settings, Update, Venue};
 use rialto::types::{Price, Quantity, Side, UserRefNum};
 use rialto::wire::ouch::{
     Cancel, Options, Outbound, REPLACE_OR_KEEP_BYTES_MAX, Replace, emit_replace_or_keep,
@@ -178,7 +178,9 @@ fn timers_of_a_rust_strategy_wait_for_a_venue_that_is_silent_on_an_open_connecti
 fn a_rust_strategy_that_loses_its_port_gets_an_error_and_the_requests_in_doubt() {
     let place = Place::new();
     let _venue = sandbox(&place, "--no-page --rate 0");
-    let open = || Venue::open(&place.directory.join("venue.json")).unwrap();
+    let settings = Settings::default().credentials(place.directory.join("venue.json"));
+    let settings = settings.patience(Duration::from_secs(5));
+    let open = || Venue::connect_with(&settings).unwrap();
     let (mut first, mut second) = (open(), open());
     while let Ok(update) = first.receive() {
         assert!(matches!(update, Some(Update::Feed(_))), "{update:?}");

@@ -3,8 +3,10 @@
 
 mod archive;
 mod checkout;
+mod client_memory;
 mod demo;
 mod feed_files;
+mod host_names;
 mod live_strategies;
 mod order_terms;
 mod readme;

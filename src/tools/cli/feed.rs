@@ -13,7 +13,7 @@ use std::time::{Duration, Instant};
 use rialto_admin::units;
 use rialto_admin::units::{show_price, show_time};
 use rialto_client::source::FeedSource;
-use rialto_client::{BookBuilder, FeedItem, FeedOrder};
+use rialto_client::{Addresses, BookBuilder, ClientError, FeedItem, FeedOrder};
 use rialto_control_plane::signals;
 use rialto_protocol::types::BookDumpHeader;
 use rialto_protocol::wire::itch::{AddOrder, Message};
@@ -88,12 +88,14 @@ pub struct Args {
     /// Discard every N-th datagram.
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(2..))]
     drop_every: Option<u64>,
-    /// Request lost messages from this re-request server. Repeat it for servers to try in turn.
-    #[arg(long, value_name = "ADDRESS:PORT")]
-    recover: Vec<SocketAddrV4>,
-    /// Begin with a snapshot from this server instead of the first message received.
-    #[arg(long, value_name = "ADDRESS:PORT", conflicts_with = "from_start")]
-    snapshot: Option<SocketAddrV4>,
+    /// Request lost messages from these re-request servers, which are tried in turn. It may be
+    /// repeated.
+    #[arg(long, value_name = "HOST:PORT,...")]
+    recover: Vec<Addresses>,
+    /// Begin with a snapshot instead of the first message received. It comes from the first of
+    /// these servers that has one.
+    #[arg(long, value_name = "HOST:PORT,...", conflicts_with = "from_start")]
+    snapshot: Option<Addresses>,
     /// Number of decimals of prices.
     #[arg(long, default_value_t = 4, value_parser = units::decimals())]
     decimals: u8,
@@ -103,8 +105,8 @@ pub struct Args {
 }
 
 fn channel(text: &str) -> Result<String, &'static str> {
-    let is_one = text.starts_with("aeron:") || text.parse::<SocketAddrV4>().is_ok();
-    is_one.then(|| text.to_owned()).ok_or("must be an IPv4 address and a port, or aeron:udp?...")
+    let is_one = text.starts_with("aeron:") || text.parse::<Addresses>().is_ok();
+    is_one.then(|| text.to_owned()).ok_or("must be HOST:PORT,... or aeron:udp?...")
 }
 
 /// Runs the subscriber until the session ends or it is told to stop.
@@ -130,9 +132,9 @@ pub fn run(args: &Args) -> Result<(), CliError> {
 }
 
 /// Makes the source of messages that the arguments ask for.
-fn order(args: &Args) -> io::Result<FeedSource> {
+fn order(args: &Args) -> Result<FeedSource, ClientError> {
     if !args.recover.is_empty() || args.snapshot.is_some() {
-        return FeedSource::whole(&args.recover, args.snapshot);
+        return FeedSource::whole(Addresses::joined(&args.recover).as_ref(), args.snapshot.clone());
     }
     Ok(FeedSource::Plain(FeedOrder::new(args.from_start)))
 }
@@ -205,8 +207,8 @@ impl<W: Write> Subscriber<'_, W> {
             self.books = BookBuilder::new();
             snapshot.messages().for_each(|message| self.books.apply(message));
             self.applied = snapshot.sequence();
-            let (session, count) = (snapshot.session(), snapshot.count);
-            writeln!(self.out, "session {session}")?;
+            let count = snapshot.messages().count();
+            writeln!(self.out, "session {}", snapshot.session())?;
             writeln!(self.out, "snapshot: {count} messages, up to {} of the feed", self.applied)?;
             self.over = self.args.until.is_some_and(|last| self.applied >= last);
             self.hear(|order, each| order.begin(&snapshot, each))?;

@@ -8,7 +8,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 use std::{env, fs};
 
-use rialto_client::Credentials;
+use rialto_client::{Addresses, Credentials};
 use rialto_local::market::{Market, Participant, USER, WEB};
 use rialto_local::{Local, Plan, SiteArgs, TURN, credentials, operate, stop_flag};
 use rialto_manual::format;
@@ -85,10 +85,10 @@ pub struct Args {
     /// It must list the symbols. Give the replay a port without open orders, a firm without
     /// self-match prevention, and enough cash and shares. The summary counts the orders that tick,
     /// lot or limits reject. The others stay at the end, unless the port cancels on disconnect.
-    #[arg(long, value_name = "ADDRESS:PORT", requires = "user")]
+    #[arg(long, value_name = "HOST:PORT", requires = "user")]
     #[arg(conflicts_with_all = ["listen", "port_base", "feed", "dir", "no_page", "stay"])]
     #[arg(conflicts_with = "credentials")]
-    connect: Option<SocketAddr>,
+    connect: Option<Addresses>,
     /// The port to log in as. Its secret is in --secrets, or else in the variable `RIALTO_SECRET`.
     #[arg(long, value_name = "NAME", requires = "connect")]
     user: Option<String>,
@@ -249,8 +249,10 @@ const fn log_bytes(survey: &Survey) -> u64 {
 /// A fault in a file, or the node's failure to start or to answer.
 pub fn run(args: &Args) -> Result<ExitCode> {
     let started = Instant::now();
-    let remote =
-        args.connect.map(|address| args.login().map(|login| (address, login))).transpose()?;
+    let remote = match &args.connect {
+        Some(hosts) => Some((hosts.resolve()?[0], args.login()?)),
+        None => None,
+    };
     if args.site.listen.is_unspecified() {
         return Err("--listen must be one address of this host".to_owned().into());
     }

@@ -87,9 +87,10 @@ def disturb(child: subprocess.Popen[str], troubles: list[str]) -> int:
 def main(program: list[str]) -> None:
     quote()
     troubles = ["freeze", "drop 3", "delay USER 30", "delay USER 0"] * 2
+    troubles += ["cut USER"] * 3 + ["failover"]
     if not program:
-        # The Rust client ends with an error in place of reconnecting.
-        troubles += ["interrupt"] * 20 + ["cut USER"] * 3 + ["failover"]
+        # Only in Python does a signal interrupt the client.
+        troubles += ["interrupt"] * 20
     random.shuffle(troubles)
     child = subprocess.Popen(
         program or [sys.executable, *sys.argv],

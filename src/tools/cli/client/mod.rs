@@ -32,9 +32,9 @@ const SECRET_VARIABLE: &str = "RIALTO_SECRET";
 #[derive(Debug, clap::Args)]
 #[command(after_help = format!("Orders:\n  {}\n\n{EXAMPLES}", action::GRAMMAR))]
 pub struct Args {
-    /// The exchange's order-entry address, or that of each host. With several, and over UFO, the
-    /// client follows the leader and sends unanswered requests again.
-    #[arg(long, value_name = "ADDRESS:PORT,...")]
+    /// The exchange's order-entry address, or that of each host. The client follows the leader and
+    /// sends unanswered requests again.
+    #[arg(long, value_name = "HOST:PORT,...")]
     connect: Addresses,
     /// The protocol: SoupBinTCP over TCP, or UFO over UDP with the exchange's UFO address.
     #[arg(long, value_name = "PROTOCOL", default_value = "soup")]

@@ -3,10 +3,9 @@
 
 use std::collections::HashMap;
 
-use rialto_protocol::types::{
-    ClOrdId, Conditions, OrderState, Price, Quantity, Symbol, UserRefNum,
-};
-use rialto_protocol::wire::ouch::{Options, Outbound, Replace, conditions_in};
+use rialto_client::{Event, Terms, Update};
+use rialto_protocol::types::{Price, Quantity, Symbol, UserRefNum};
+use rialto_protocol::wire::ouch::{Options, Outbound};
 
 /// The orders of a port in the part of its stream that was read.
 #[derive(Debug, Default)]
@@ -25,83 +24,60 @@ pub(super) struct Order {
     pub(super) open: Quantity,
     /// Whether its last change was a cancel or a replace, not an execution.
     pub(super) is_canceled: bool,
-    /// When the order was accepted, in nanoseconds since midnight.
-    timestamp: u64,
-    time_in_force: u8,
-    display: u8,
-    intermarket_sweep: u8,
-    cl_ord_id: ClOrdId,
-    options: Options,
-    pub(super) conditions: Conditions,
-}
-
-/// The order in an Accepted or a Replaced; both have the same fields.
-macro_rules! order_in {
-    ($message:ident, $options:ident, $elements:ident) => {{
-        let is_live = $message.order_state == OrderState::Live.byte();
-        Order {
-            symbol: $message.symbol,
-            price: Price($message.price.get()),
-            open: if is_live { Quantity($message.quantity.get()) } else { Quantity::ZERO },
-            is_canceled: !is_live,
-            timestamp: $message.timestamp.get(),
-            time_in_force: $message.time_in_force,
-            display: $message.display,
-            intermarket_sweep: $message.intermarket_sweep,
-            cl_ord_id: $message.cl_ord_id,
-            options: $options,
-            conditions: conditions_in($message.time_in_force, $elements).unwrap_or_default(),
-        }
-    }};
+    pub(super) terms: Terms,
 }
 
 impl Orders {
     /// Learns from a message of the stream.
-    pub(super) fn learn(&mut self, message: &Outbound<'_>) {
-        let Some(options) = own_options(message) else { return };
-        let (used, order) = match message {
-            Outbound::Accepted(m, more) => (m.user_ref_num, Some(order_in!(m, options, more))),
-            Outbound::Replaced(m, more) => {
-                self.lose(m.orig_user_ref_num.get(), u32::MAX, true);
-                let mut order = order_in!(m, options, more);
+    pub(super) fn learn(&mut self, bytes: &[u8]) {
+        let Ok(message) = Outbound::parse(bytes) else { return };
+        if own_options(&message).is_none() {
+            return;
+        }
+        let event = Update::Ouch(bytes).decode();
+        match event {
+            Event::Accepted(it) | Event::Replaced { order: it, .. } => {
+                let Some(terms) = Terms::of_answer(&message) else { return };
+                let open = if it.is_live { it.shares } else { Quantity::ZERO };
+                let is_canceled = !it.is_live;
+                let mut order =
+                    Order { symbol: it.symbol, price: it.price, open, is_canceled, terms };
+                if let Event::Replaced { original, .. } = event {
+                    self.lose(original, Quantity(u32::MAX), true);
+                }
                 // The exchange restates a triggered stop as the limit order in the book, but a
                 // replacement must repeat the terms that the owner gave.
-                let known = self.known.get(&UserRefNum(m.user_ref_num.get()));
-                if let Some(known) = known.filter(|known| known.conditions.stop().is_some())
-                    && order.conditions.stop().is_none()
+                if let Some(known) = self.known.get(&it.number)
+                    && known.terms.conditions.stop().is_some()
+                    && terms.conditions.stop().is_none()
                 {
-                    (order.price, order.conditions) = (known.price, known.conditions);
+                    order.price = known.price;
+                    order.terms.conditions = known.terms.conditions;
                 }
-                (m.user_ref_num, Some(order))
+                self.known.insert(it.number, order);
+                self.last_ref = self.last_ref.max(Some(it.number));
             }
-            Outbound::Rejected(m, _) => (m.user_ref_num, None),
-            Outbound::MassCanceled(m, _) => (m.user_ref_num, None),
-            Outbound::EntryAnswer(m, _) => (m.user_ref_num, None),
-            Outbound::Executed(m, _) => {
-                return self.lose(m.user_ref_num.get(), m.quantity.get(), false);
+            Event::Rejected { number, .. } | Event::MassCanceled { number } => {
+                self.last_ref = self.last_ref.max(Some(number));
             }
-            Outbound::Canceled(m, _) => {
-                return self.lose(m.user_ref_num.get(), m.quantity.get(), true);
-            }
-            Outbound::AiqCanceled(m, _) => {
-                return self.lose(m.user_ref_num.get(), m.quantity.get(), true);
-            }
-            Outbound::Modified(m, _) => {
-                if let Some(order) = self.known.get_mut(&UserRefNum(m.user_ref_num.get())) {
-                    order.open = Quantity(m.quantity.get());
+            Event::Executed(fill) => self.lose(fill.number, fill.shares, false),
+            Event::Canceled { number, shares, .. } => self.lose(number, shares, true),
+            Event::Modified { number, shares, .. } => {
+                if let Some(order) = self.known.get_mut(&number) {
+                    order.open = shares;
                 }
-                return;
             }
-            _ => return,
-        };
-        let used = UserRefNum(used.get());
-        self.known.extend(order.map(|order| (used, order)));
-        self.last_ref = self.last_ref.max(Some(used));
+            _ => {
+                if let Outbound::EntryAnswer(answer, _) = message {
+                    self.last_ref = self.last_ref.max(Some(UserRefNum(answer.user_ref_num.get())));
+                }
+            }
+        }
     }
 
-    fn lose(&mut self, number: u32, shares: u32, is_canceled: bool) {
-        if let Some(order) = self.known.get_mut(&UserRefNum(number)) {
-            order.open = Quantity(order.open.0.saturating_sub(shares));
+    fn lose(&mut self, number: UserRefNum, shares: Quantity, is_canceled: bool) {
+        if let Some(order) = self.known.get_mut(&number) {
+            order.open = Quantity(order.open.0.saturating_sub(shares.0));
             order.is_canceled = is_canceled;
         }
     }
@@ -114,7 +90,7 @@ impl Orders {
     pub(super) fn open(&self) -> usize {
         self.known
             .values()
-            .filter(|order| order.open > Quantity::ZERO && order.conditions.last_date == 0)
+            .filter(|order| order.open > Quantity::ZERO && order.terms.conditions.last_date == 0)
             .count()
     }
 }
@@ -141,74 +117,10 @@ pub(super) fn own_options(message: &Outbound<'_>) -> Option<Options> {
     (options.user_ref_idx == 0 && options.port == [0; 6]).then_some(options)
 }
 
-impl Order {
-    /// A Replace that changes only quantity and price, with its options. `now` is the exchange's
-    /// time of day, from which a good-till-time order gets its remaining time.
-    pub(super) fn replacement(
-        &self,
-        (original, number): (UserRefNum, UserRefNum),
-        quantity: Quantity,
-        price: Price,
-        now: u64,
-    ) -> (Replace, Options) {
-        let mut replace = Replace::new(original, number, quantity, price);
-        replace.time_in_force = self.time_in_force;
-        replace.display = self.display;
-        replace.intermarket_sweep = self.intermarket_sweep;
-        replace.cl_ord_id = self.cl_ord_id;
-        let &Options {
-            min_quantity,
-            max_floor,
-            price_type,
-            peg_offset,
-            discretion_price,
-            discretion_price_type,
-            discretion_peg_offset,
-            post_only,
-            random_reserves,
-            trade_now,
-            handling,
-            shares_located,
-            locate_broker,
-            ..
-        } = &self.options;
-        let options = Options {
-            min_quantity,
-            max_floor,
-            price_type,
-            peg_offset,
-            discretion_price,
-            discretion_price_type,
-            discretion_peg_offset,
-            post_only,
-            random_reserves,
-            expire_time_s: self.seconds_left(now),
-            trade_now,
-            handling,
-            shares_located,
-            locate_broker,
-            ..Options::default()
-        };
-        (replace, options)
-    }
-
-    /// Whether it is a good-till-time order.
-    pub(super) const fn expires(&self) -> bool {
-        self.options.expire_time_s != 0
-    }
-
-    fn seconds_left(&self, now: u64) -> u32 {
-        let seconds = self.options.expire_time_s;
-        let lived = now.saturating_sub(self.timestamp).div_ceil(1_000_000_000);
-        let left = seconds.saturating_sub(u32::try_from(lived).unwrap_or(u32::MAX));
-        // An expired order is canceled before its replacement arrives.
-        if seconds == 0 { 0 } else { left.max(1) }
-    }
-}
-
 #[cfg(test)]
 pub(super) mod tests {
-    use rialto_protocol::wire::ouch::{Accepted, Canceled, Executed, OUT_MAX, Replaced};
+    use rialto_protocol::types::{ClOrdId, Nanos};
+    use rialto_protocol::wire::ouch::{Accepted, Canceled, Executed, OUT_MAX, Replace, Replaced};
     use zerocopy::FromZeros as _;
 
     use super::*;
@@ -221,6 +133,7 @@ pub(super) mod tests {
             kind: Accepted::KIND,
             timestamp: (100 * SECOND).into(),
             user_ref_num: number.into(),
+            side: b'B',
             quantity: 100.into(),
             price: 200_000.into(),
             time_in_force: b'6',
@@ -261,7 +174,7 @@ pub(super) mod tests {
     pub(in super::super) fn learned(messages: &[Vec<u8>]) -> Orders {
         let mut orders = Orders::default();
         for message in messages {
-            orders.learn(&Outbound::parse(message).unwrap());
+            orders.learn(message);
         }
         orders
     }
@@ -273,9 +186,8 @@ pub(super) mod tests {
         let entered = Options { firm: *b"ALFA", self_match: b'O', ..options };
         let orders = learned(&[accepted(7, &entered)]);
         let order = orders.get(UserRefNum(7)).unwrap();
-        let numbers = (UserRefNum(7), UserRefNum(8));
-        let now = 140 * SECOND + 1;
-        let (replace, with) = order.replacement(numbers, Quantity(50), Price(1), now);
+        let mut replace = Replace::new(UserRefNum(7), UserRefNum(8), Quantity(50), Price(1));
+        let with = order.terms.repeat_in(&mut replace, Nanos(140 * SECOND + 1));
         assert_eq!((replace.display, replace.time_in_force), (b'N', b'6'));
         assert_eq!((replace.quantity.get(), replace.price.get()), (50, 1));
         assert_eq!(replace.cl_ord_id, ClOrdId::new("mine").unwrap());
@@ -286,11 +198,12 @@ pub(super) mod tests {
     #[test]
     fn a_triggered_stop_keeps_the_terms_of_its_owner() {
         let mut orders = learned(&[accepted(7, &Options::default())]);
-        orders.known.get_mut(&UserRefNum(7)).unwrap().conditions.stop = Price(210_000);
+        orders.known.get_mut(&UserRefNum(7)).unwrap().terms.conditions.stop = Price(210_000);
         let triggered = Replaced {
             kind: Replaced::KIND,
             orig_user_ref_num: 7.into(),
             user_ref_num: 7.into(),
+            side: b'B',
             quantity: 60.into(),
             price: 205_000.into(),
             order_state: b'L',
@@ -298,10 +211,10 @@ pub(super) mod tests {
         };
         let mut out = [0; OUT_MAX];
         let size = triggered.emit(&Options::default(), &mut out);
-        orders.learn(&Outbound::parse(&out[..size]).unwrap());
+        orders.learn(&out[..size]);
         let order = orders.get(UserRefNum(7)).unwrap();
         assert_eq!((order.open, order.price), (Quantity(60), Price(200_000)));
-        assert_eq!(order.conditions.stop(), Some(Price(210_000)));
+        assert_eq!(order.terms.conditions.stop(), Some(Price(210_000)));
     }
 
     #[test]

@@ -11,11 +11,11 @@ use std::time::{Duration, Instant};
 
 use rialto_client::{ClientError, SessionClient};
 use rialto_protocol::types::{
-    ClientOrderId, Conditions, DisconnectPolicy, Price, Quantity, Side, Symbol, UserRefNum,
+    ClientOrderId, Conditions, DisconnectPolicy, Nanos, Price, Quantity, Side, Symbol, UserRefNum,
 };
 use rialto_protocol::wire::ouch::{
     AccountQuery, Cancel, ENTER_BYTES_MAX, Enter, EntrySwitch, MassCancel, Modify, Options,
-    Outbound, PRICE_DECIMALS_BYTES, emit_enter_of, emit_enter_with, emit_replace_with,
+    Outbound, PRICE_DECIMALS_BYTES, Replace, emit_enter_of, emit_enter_with, emit_replace_with,
 };
 use rialto_runtime::agent::StopFlag;
 
@@ -251,11 +251,11 @@ impl<'a, W: Write> Terminal<'a, W> {
     }
 
     fn take(&mut self, sequence: u64, message: &[u8]) -> Result<(), CliError> {
+        self.orders.learn(message);
         let message = match Outbound::parse(message) {
             Ok(message) => message,
             Err(error) => return self.print(&format!("{sequence} {error}")),
         };
-        self.orders.learn(&message);
         if let Outbound::Accepted(accepted, _) = &message
             && let Some(symbol) = self.assumed.remove(&UserRefNum(accepted.user_ref_num.get()))
         {
@@ -445,14 +445,14 @@ impl<'a, W: Write> Terminal<'a, W> {
             Some(Ok((price, _))) => price,
             Some(Err(reason)) => return Ok(Err(reason)),
         };
-        let now = if order.expires() { self.exchange_time()? } else { 0 };
+        let now = if order.terms.expires_at.is_some() { self.exchange_time()? } else { 0 };
         let number = self.take_ref()?;
         let id = shown(client_order_id);
         self.note(&format!("replace ref {original} by ref {number}{id}"))?;
-        let numbers = (original, number);
-        let (replace, options) = order.replacement(numbers, quantity, price, now);
-        let options = Options { client_order_id, ..options };
-        let message = match order.conditions {
+        let mut replace = Replace::new(original, number, quantity, price);
+        let options =
+            Options { client_order_id, ..order.terms.repeat_in(&mut replace, Nanos(now)) };
+        let message = match order.terms.conditions {
             Conditions::NONE => emitted(|out| replace.emit(&options, out)),
             conditions => emitted(|out| emit_replace_with(&replace, &options, conditions, out)),
         };

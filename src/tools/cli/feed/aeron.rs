@@ -1,9 +1,10 @@
 //! The subscriber's line over Aeron.
 
 use std::io::{self, Write};
+use std::net::SocketAddr;
 use std::time::{Duration, Instant};
 
-use rialto_client::{AeronFeed, AeronNotice};
+use rialto_client::{Addresses, AeronFeed, AeronNotice};
 use rialto_net::aeron::FeedChannel;
 use serde_json::Value;
 
@@ -28,11 +29,20 @@ pub(super) struct Aeron {
 
 impl Aeron {
     pub(super) fn join(args: &Args) -> io::Result<Self> {
-        let uri = |channel: &String| match channel.parse() {
-            Ok(address) => FeedChannel::new(address, args.interface).uri(),
-            Err(_) => channel.clone(),
-        };
-        let (uris, stream): (Vec<_>, _) = (args.aeron.iter().map(uri).collect(), args.stream);
+        let mut uris = Vec::new();
+        for channel in &args.aeron {
+            let Ok(list) = channel.parse::<Addresses>() else {
+                uris.push(channel.clone());
+                continue;
+            };
+            for address in list.resolve().map_err(io::Error::other)? {
+                let SocketAddr::V4(address) = address else {
+                    return Err(io::Error::other(format!("--aeron: {address} is no IPv4 address")));
+                };
+                uris.push(FeedChannel::new(address, args.interface).uri());
+            }
+        }
+        let stream = args.stream;
         let mut feed = AeronFeed::new(&args.shared_memory).map_err(io::Error::other)?;
         for uri in &uris {
             feed.subscribe(uri, stream).map_err(io::Error::other)?;

@@ -1,10 +1,10 @@
 //! The demo's subscriber, which builds all order books from the feed alone.
 
-use std::net::SocketAddrV4;
+use std::net::{SocketAddr, SocketAddrV4};
 use std::{fmt, io};
 
 use rialto_client::source::FeedSource;
-use rialto_client::{BookBuilder, FeedCounters, FeedItem, FeedOrder};
+use rialto_client::{BookBuilder, ClientError, FeedCounters, FeedItem, FeedOrder};
 use rialto_protocol::types::BookDumpHeader;
 use rialto_protocol::wire::mold;
 
@@ -27,8 +27,9 @@ struct Books {
 
 impl Subscriber {
     /// A subscriber that requests what it has missed from the server at `requests`, over a socket.
-    pub fn recovering(group: SocketAddrV4, requests: SocketAddrV4) -> io::Result<Self> {
-        Ok(Self::new(group, FeedSource::whole(&[requests], None)?, None))
+    pub fn recovering(group: SocketAddrV4, requests: SocketAddrV4) -> Result<Self, ClientError> {
+        let requests = SocketAddr::V4(requests).into();
+        Ok(Self::new(group, FeedSource::whole(Some(&requests), None)?, None))
     }
 
     /// A subscriber that shows the effect of a gap: it discards this datagram with messages,

@@ -142,6 +142,19 @@ fn a_broker_over_ufo_keeps_its_orders_through_a_hand_over_and_a_kill() {
 }
 
 #[test]
+fn a_broker_at_the_service_address_follows_a_hand_over_that_it_notices_late() {
+    let venue = Venue::start(&plan());
+    let ouch = [venue.public(Endpoint::OrderEntry)];
+    let mut broker = Broker::log_in(&venue, "ALFA01", Protocol::Soup, &ouch);
+    broker.enters(Side::Buy, "24.00");
+    hand_over(&venue);
+    // The address then leads to a host that answers logins, as after another login to the port.
+    let mut seller = Broker::log_in(&venue, "BETA01", Protocol::Soup, &ouch);
+    seller.enters(Side::Sell, "24.00");
+    assert_eq!(wait_for("the fill arrives", || broker.hears()), "executed #1 100 24.00 A");
+}
+
+#[test]
 fn a_leader_that_hands_over_tells_a_broker_over_ufo_and_the_next_answers_its_heartbeat() {
     let venue = Venue::start(&plan());
     let socket = UdpSocket::bind("0.0.0.0:0").unwrap();
