@@ -173,7 +173,7 @@ def test_an_order_that_has_left_is_no_error_while_another_thread_logs_out(
     sandbox: Sandbox, pool: ThreadPoolExecutor, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     has_left, is_logging_out = threading.Event(), threading.Event()
-    deliver, flush = Live.deliver, Soup._flush
+    deliver, flush = Live.deliver, Soup.flush
 
     def deliver_late(link: Live) -> None:
         has_left.set()
@@ -188,7 +188,7 @@ def test_an_order_that_has_left_is_no_error_while_another_thread_logs_out(
 
     with sandbox.connect() as venue:
         monkeypatch.setattr(Live, "deliver", deliver_late)
-        monkeypatch.setattr(Soup, "_flush", hold_logout)
+        monkeypatch.setattr(Soup, "flush", hold_logout)
         entering = pool.submit(venue.enter, "B", 1, "GLAS", 10_000)
         assert has_left.wait(TIMEOUT_SECONDS)
     assert entering.result().reference

@@ -7,12 +7,13 @@
 import logging
 import time
 from collections.abc import Callable, Iterator
+from threading import get_ident
 
 from ._backlog import BACKLOG_MAX, Backlog
 from ._credentials import Credentials, Source
 from ._errors import CLOSED, RialtoError
 from ._events import Guard, T
-from ._lockstep import END, FEED, IDLE, OUCH, TIMER, Item, Timers
+from ._lockstep import END, FEED, IDLE, MARKED, OUCH, TIMER, Item, Timers
 from ._scales import Scales, question, symbol_of
 from ._session import POLL_SECONDS
 from ._trading import Trading
@@ -37,6 +38,7 @@ class Live:
         unanswered: Callable[[], list[bytes]],
         guard: Guard,
         parked: bool,
+        has_feed: bool,
     ) -> None:
         given = Credentials(source)
         user = user or given.text("ouch", "user")
@@ -44,16 +46,19 @@ class Live:
         # Whether the last `send`, or `close`, has found no request waiting. After `close` the
         # socket may then hold only the logout.
         self._has_sent_all = False
+        # The threads whose requests wait in order to leave together.
+        self.batchers: set[int] = set()
+        # Whether `items` owes a MARKED.
+        self._owes_marked = False
         self.session = Trading(given, user, patience, guard, parked, unanswered)
         self._scales = Scales(given, self.session)
         self.history = list(self.session.inbox)
         self.session.inbox.clear()
         self.start = int.from_bytes(self.history[-1][1:9], "big")
         self._offset = self.start - time.monotonic_ns()
-        # There is no feed between two days.
-        self.feed = None if parked else self._join_feed(source, patience)
+        self.feed = self._join_feed(source, patience) if has_feed else None
         self._backlog = Backlog(self.feed._checkpoint if self.feed else (0, 0.0))
-        self._backlog.is_complete = parked
+        self._backlog.is_complete = not has_feed
         for symbol in filter(None, map(symbol_of, self.history)):
             if question(symbol) not in self.session.answers:
                 self.scale(symbol)
@@ -98,12 +103,19 @@ class Live:
 
     def items(self, timers: Timers) -> Iterator[Item]:
         session = self.session
+        # Whether a mark was sent for the first timer. That of a `reduce` may precede other requests.
+        is_marked = False
         while not session.has_ended or session.inbox:
-            was_marked = session.marks > 0
             session.poll()
             while self._scales.has_message():
                 yield OUCH, self.now(), session.inbox.popleft()
+            if self._owes_marked and not (session.marks or session.deadline or session.inbox):
+                self._owes_marked = False
+                yield MARKED, self.now(), b""
+            session.flush()
             if session.deadline is None and not (session.has_ended or session.inbox):
+                was_marked = is_marked and not session.marks
+                is_marked = is_marked and not was_marked
                 self._read_feed()
                 late = self.now() - timers[0][0] if timers else -1
                 if late >= 0 and not session.marks and not self._holds_timer(timers[0][0]):
@@ -114,6 +126,7 @@ class Live:
                         yield TIMER, self.now(), b""
                     else:
                         session.mark()
+                        is_marked = True
                 now = self.now()
                 end = now + TURN_NANOS
                 while self._backlog.messages and now < end:
@@ -154,11 +167,22 @@ class Live:
         yield END, self.now(), b""
 
     def send(self, _time: int, message: bytes) -> None:
-        self.session.send(message)
+        self.session.queue(message)
+        if self.batchers and get_ident() in self.batchers:
+            self._has_sent_all = False
+        else:
+            self.session.flush()
+            self._has_sent_all = not self.session.is_sending()
+
+    def mark(self, _time: int) -> None:
+        self._owes_marked = True
+        self.session.mark()
         self._has_sent_all = not self.session.is_sending()
 
     def deliver(self) -> None:
         """Waits until the socket has all requests, so they leave even if nobody iterates."""
+        if self.batchers and get_ident() in self.batchers:
+            return
         while not self._has_sent_all:
             # The plain lock, because a request that has left is no error after a failure or close.
             with self._guard.lock:

@@ -8,10 +8,12 @@ from contextlib import suppress
 
 from ._errors import RialtoError
 from ._events import Lock
+from ._trading import MARK, is_mark
 
 FEED, OUCH, TIME, END = b"FOTZ"
-# Kinds that only links yield: the first timer fires; nothing has arrived.
-TIMER, IDLE = 0, 1
+# Kinds that only links yield: the first timer fires; nothing has arrived; the venue has dealt with
+# every request that `mark` has followed.
+TIMER, IDLE, MARKED = 0, 1, 2
 # A heap of due time, serial number and tag.
 Timers = list[tuple[int, int, object]]
 # Kind, time and message.
@@ -22,6 +24,8 @@ _HEADER = struct.Struct(">BQH")
 class Lockstep:
     def __init__(self, descriptor: str, lock: Lock) -> None:
         self._lock = lock
+        # The count of unanswered marks.
+        self._marks = 0
         try:
             self._socket = socket.socket(fileno=int(descriptor))
         except (OSError, ValueError):
@@ -58,7 +62,13 @@ class Lockstep:
                 at += header + size
                 while timers and timers[0][0] <= time:
                     yield TIMER, timers[0][0], b""
-                yield kind, time, turn[at - size : at]
+                if self._marks and kind == OUCH and is_mark(turn[at - size : at]):
+                    with self._lock:
+                        self._marks -= 1
+                    if not self._marks:
+                        yield MARKED, time, b""
+                else:
+                    yield kind, time, turn[at - size : at]
             self._flush(timers)
             self._turn = self._read()
 
@@ -72,6 +82,10 @@ class Lockstep:
 
     def send(self, time: int, message: bytes) -> None:
         self._answer += _HEADER.pack(OUCH, time, len(message)) + message
+
+    def mark(self, time: int) -> None:
+        self._marks += 1
+        self.send(time, MARK)
 
     def deliver(self) -> None:
         """Requests leave at the end of the turn."""

@@ -5,14 +5,22 @@ from collections.abc import Mapping
 SECONDARY_REFERENCE = 1
 MAX_FLOOR = 5
 POST_ONLY = 12
+EXPIRE_TIME = 15
 DISPLAY_QUANTITY = 22
+SHARES_LOCATED = 25
+LOCATE_BROKER = 26
 SIDE = 27
 CHANNEL = 28
 ACCOUNT = 0x80
 PORT = 0x81
+CLIENT_ORDER_ID = 0x83
 KEEP_ORIGINAL = 0x84
+EXPIRY = 0x85
 KEEP_PLACE = 0x86
 STOP_PRICE = 0x87
+LAST_DATE = 0x88
+# The options that the venue echoes, and that an order loses unless its replace repeats them.
+REPEATED = MAX_FLOOR, POST_ONLY, SHARES_LOCATED, LOCATE_BROKER, EXPIRY, STOP_PRICE, LAST_DATE
 
 # The size of each of the venue's messages without its appendage, by type.
 _FIXED_BYTES = {

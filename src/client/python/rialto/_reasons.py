@@ -19,6 +19,7 @@ CANCELED = {
 }
 
 REJECTED = {
+    0x00: "it would have replaced a replace that was rejected",
     0x03: "invalid display",
     0x04: "invalid display quantity of an iceberg",
     0x07: "the symbol is halted, or takes no immediate orders during an auction",

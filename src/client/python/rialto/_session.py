@@ -11,18 +11,21 @@ import socket
 import time
 from collections import deque
 from collections.abc import Sequence
+from contextlib import suppress
 from threading import get_ident
 
-from ._credentials import Credentials, show
+from ._credentials import Address, Credentials, show
 from ._errors import RialtoError
 from ._events import Guard
-from ._soup import SILENCE_SECONDS, Soup, login_seconds, values_of
+from ._soup import SILENCE_SECONDS, TURN_SECONDS, Closed, NoSession, Soup, login_seconds, values_of
 from ._wait import wait_for
 
 # The pauses of one round through all addresses.
 RETRY_SECONDS = 0.25
 # The session that reaches the orders of the last day until the next one starts.
 PARKED = "PARKED"
+# The session that a leader refuses at once, without ending the one that the port has.
+PROBE = "PROBE"
 # The longest wait. A thread learns within this time what another has read, scheduled or closed.
 POLL_SECONDS = 0.02
 _READS_MAX = 64
@@ -50,6 +53,8 @@ class Session:
         self._sequence = 1
         # The thread that is logging in again.
         self._dialer: int | None = None
+        # The host that may have ended the session on purpose, until it has been probed.
+        self._closer: Address | None = None
         # The answers to questions, and when the open ones were sent.
         self.answers: dict[str, dict[str, str]] = {}
         self._questions: dict[str, float] = {}
@@ -111,6 +116,30 @@ class Session:
         while self.soup.packets:
             self._take(self.soup.packets.popleft())
 
+    def _break(self, why: OSError) -> None:
+        """The connection of a running session has failed."""
+        # A failed send may leave the last messages unread, such as the end of the day.
+        with suppress(OSError):
+            while self.soup.read():
+                pass
+        # A lost line or a change of leader ends in a reset or in silence.
+        is_suspect = (
+            isinstance(why, (Closed, BrokenPipeError)) and not self.soup.may_have_timed_out()
+        )
+        self._lose(why)
+        if is_suspect:
+            # At once, because a service address may soon lead to the next leader.
+            self._closer = self.soup.peer
+            self.retry = 0.0
+
+    def _still_leads(self, host: Address) -> bool:
+        """A host that is stopped or killed also closes in order, but then answers no login."""
+        try:
+            Soup(host, self._login, PROBE, 0, TURN_SECONDS).socket.close()
+        except OSError as why:
+            return isinstance(why, NoSession)
+        return True
+
     def _lose(self, why: OSError) -> None:
         self._take_all()
         self.soup.socket.close()
@@ -137,13 +166,20 @@ class Session:
                     return
                 self._dialer = get_ident()
                 lost = self.soup
+            is_replaced = False
             try:
-                soup = self._dial(lost.session)
-                if soup.session == lost.session:
-                    soup.catch_up()
+                # A login would throw out the program that has taken the port.
+                is_replaced = self._closer is not None and self._still_leads(self._closer)
+                if not is_replaced:
+                    self._closer = None
+                    soup = self._dial(lost.session)
+                    if soup.session == lost.session:
+                        soup.catch_up()
             except (OSError, RialtoError) as why:
                 failure = why
             with self._guard:
+                if is_replaced:
+                    raise self._replaced()
                 # A signal handler that trades may have reconnected meanwhile.
                 if self.soup is lost:
                     self._resume(soup, failure)
@@ -184,6 +220,12 @@ class Session:
     def error(self, cause: str) -> RialtoError:
         return RialtoError(cause)
 
+    def _replaced(self) -> RialtoError:
+        return self.error(
+            f"another program has logged in as {self._login[0]}, or the venue has ended the "
+            "session; give each program a port of its own, with user=..."
+        )
+
     def poll(self) -> None:
         """Moves what has arrived into `inbox`, and sends what is left or a heartbeat."""
         if self.has_ended or self.retry is not None:
@@ -198,7 +240,7 @@ class Session:
                 if time.monotonic() > sent + SILENCE_SECONDS:
                     raise TimeoutError(f"no answer to ?{question}")
         except OSError as why:
-            self._lose(why)
+            self._break(why)
 
     def wait(self, seconds: float = POLL_SECONDS, others: Sequence[socket.socket] = ()) -> None:
         """Until `poll` or one of `others` may have work; or makes one attempt to reconnect.
@@ -217,19 +259,21 @@ class Session:
         """Whether a request may still wait for a connection, or for room in its socket."""
         return not self.has_ended and (self.retry is not None or bool(self.soup.unsent))
 
-    def _send_packet(self, packet: bytes) -> None:
+    def flush(self) -> None:
+        """Gives the socket as much of the queued packets as it takes."""
         if self.retry is None and not self.has_ended:
             try:
-                self.soup.send(packet)
+                self.soup.flush()
             except OSError as why:
-                self._lose(why)
+                self._break(why)
 
     def ask(self, question: str) -> dict[str, str] | None:
         """None until the answer has come. The question is sent once on each connection."""
         is_asked = question in self.answers or question in self._questions
         if not is_asked and self.retry is None:
             self._questions[question] = time.monotonic()
-            self._send_packet(f"+?{question}".encode())
+            self.soup.queue(f"+?{question}".encode())
+            self.flush()
         return self.answers.get(question)
 
     def close(self) -> None:

@@ -1,7 +1,7 @@
 """A SoupBinTCP connection. A lost one raises OSError.
 
-`send`, `read` and `keep_alive` never wait, so they may run under the venue's lock. The methods that
-wait are for a connection that no other thread knows yet.
+`queue`, `send`, `flush`, `read` and `keep_alive` never wait, so they may run under the venue's lock.
+The methods that wait are for a connection that no other thread knows yet.
 """
 
 import socket
@@ -20,6 +20,17 @@ SILENCE_SECONDS = 5
 # The time for a login at one of several addresses. After the silence of a dead leader, a further
 # dead host must still leave time to reach the new leader within a port's grace period of 10 s.
 TURN_SECONDS = 3
+# The venue may end a session that has sent nothing for so long.
+TIMEOUT_SECONDS = 15
+_READ_BYTES = 1 << 16
+
+
+class Closed(ConnectionError):
+    """The venue has closed the connection in order, not by a reset."""
+
+
+class NoSession(ConnectionError):
+    """The leader has refused a login whose secret is right."""
 
 
 def login_seconds(addresses: Sized) -> float:
@@ -45,7 +56,11 @@ class Soup:
         self._sequence = sequence
         self._rest = b""
         self._heard = self._sent = time.monotonic()
+        # When the program last sent a packet after a pause in which the session may have timed out.
+        self._woken = float("-inf")
         try:
+            # The host behind a name may change, so this is its number.
+            self.peer: Address = self.socket.getpeername()[:2]
             self.socket.setblocking(False)
             self.socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
             self.send(f"L{user:6}{secret:10}{session:10}{sequence:20}".encode())
@@ -57,21 +72,30 @@ class Soup:
             if answer == b"JA":
                 raise RialtoError(f"login refused: the user {user} is unknown, or its secret wrong")
             if answer[:1] != b"A":
-                raise ConnectionError(
-                    "login refused: no trading day is open, or the session is over"
-                )
+                raise NoSession("login refused: no trading day is open, or the session is over")
         except BaseException:
             self.socket.close()
             raise
         self.session = answer[1:11].decode()
 
-    def send(self, packet: bytes) -> None:
+    def queue(self, packet: bytes) -> None:
         if not self.unsent:
-            self._sent = time.monotonic()
+            now = time.monotonic()
+            if now > self._sent + TIMEOUT_SECONDS:
+                self._woken = now
+            self._sent = now
         self.unsent += len(packet).to_bytes(2, "big") + packet
-        self._flush()
 
-    def _flush(self) -> None:
+    def send(self, packet: bytes) -> None:
+        self.queue(packet)
+        self.flush()
+
+    def may_have_timed_out(self) -> bool:
+        """Whether a pause of the program explains why the venue has closed the connection."""
+        now = time.monotonic()
+        return now > self._sent + TIMEOUT_SECONDS or now < self._woken + TIMEOUT_SECONDS
+
+    def flush(self) -> None:
         if self.unsent:
             try:
                 del self.unsent[: self.socket.send(self.unsent)]
@@ -82,11 +106,11 @@ class Soup:
     def read(self) -> bool:
         """Adds the whole packets that have arrived to `packets`. False if no byte has arrived."""
         try:
-            new = self.socket.recv(1 << 16)
+            new = self.socket.recv(_READ_BYTES)
         except BlockingIOError:
             return False
         if not new:
-            raise ConnectionError("the venue closed the connection")
+            raise Closed("the venue closed the connection")
         data, at, self._heard = self._rest + new, 0, time.monotonic()
         while (end := at + 2 + int.from_bytes(data[at : at + 2], "big")) <= len(data):
             packet = data[at + 2 : end]
@@ -100,7 +124,7 @@ class Soup:
 
     def keep_alive(self) -> None:
         """Sends what is left, or else a heartbeat if one is due."""
-        self._flush()
+        self.flush()
         now = time.monotonic()
         if now > self._heard + SILENCE_SECONDS:
             raise TimeoutError(f"the venue is silent for {SILENCE_SECONDS} s")
@@ -141,7 +165,7 @@ class Soup:
             end = time.monotonic() + 1
             while (left := end - time.monotonic()) > 0:
                 wait_for([self.socket], left, [self.socket] if self.unsent else [])
-                self._flush()
+                self.flush()
                 self.read()
 
 

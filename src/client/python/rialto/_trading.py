@@ -13,9 +13,10 @@ from ._session import Session
 
 # Channel 255 tells a mark from the Account Query with which a program begins.
 _MARK_OPTIONS = bytes([0, 3, 2, 28, 255])
+MARK = b"Q" + _MARK_OPTIONS
 
 
-def _is_mark(message: bytes) -> bool:
+def is_mark(message: bytes) -> bool:
     return message[:1] == b"Q" and message[13:] == _MARK_OPTIONS
 
 
@@ -43,7 +44,7 @@ def _is_foreign(message: bytes, requests: dict[bytes, bytes]) -> bool:
         case b"J" | b"X":
             return number not in requests
         case kind:
-            return kind == b"Q" and not _is_mark(message)
+            return kind == b"Q" and not is_mark(message)
 
 
 class Trading(Session):
@@ -72,7 +73,7 @@ class Trading(Session):
             self.soup.keep_alive()
 
     def _take_message(self, message: bytes) -> None:
-        if not _is_mark(message):
+        if not is_mark(message):
             self.inbox.append(message)
         elif self.marks:
             self.marks -= 1
@@ -85,19 +86,16 @@ class Trading(Session):
         super()._lose(why)
 
     def _check_missed(self) -> None:
-        # Before anything is sent, so that the other program can go on.
+        # Another program may have taken the port while this one had no connection.
         own = {_new_number(it): it for it in self.unanswered() if it[:1] != b"X"}
         if any(_is_foreign(it, own) for it in self.inbox):
             self.soup.socket.close()
-            raise self.error(
-                f"another program has logged in as {self._login[0]}; give each a port of its "
-                "own, with connect(user=...)"
-            )
+            raise self._replaced()
 
     def _go_on(self) -> None:
         # The venue ignores a number that it has seen.
         for request in self.unanswered():
-            self.send(request)
+            self.queue(request)
         self.mark()
 
     def error(self, cause: str) -> RialtoError:
@@ -108,10 +106,12 @@ class Trading(Session):
         doubts = names(self.unanswered())
         return doubts and f"In doubt: {doubts}. Connect again to see the port's orders."
 
-    def send(self, message: bytes) -> None:
+    def queue(self, message: bytes) -> None:
         """Without a connection, `unanswered` has the request for the next one."""
-        self._send_packet(b"U" + message)
+        if self.retry is None and not self.has_ended:
+            self.soup.queue(b"U" + message)
 
     def mark(self) -> None:
         self.marks += self.retry is None
-        self.send(b"Q" + _MARK_OPTIONS)
+        self.queue(MARK)
+        self.flush()

@@ -29,9 +29,9 @@ _OF_AN_ORDER = (
 class Copy(NamedTuple):
     """A message to one of the firm's ports. Its `number` is unique within `port` and `channel`.
 
-    `account` and `symbol` are those of its order. They are None if it concerns no order that was
-    accepted today, or if the day ended before the venue had told the symbol's decimals. Prices are
-    in the feed's unit, but without a `symbol` they have the instrument's own decimals.
+    `account`, `symbol` and `side` are those of its order. They are None if it concerns no order
+    that was accepted today, or if the day ended before the venue had told the symbol's decimals.
+    Prices are in the feed's unit, but without a `symbol` they have the instrument's own decimals.
     """
 
     port: str
@@ -39,6 +39,7 @@ class Copy(NamedTuple):
     account: int | None
     symbol: str | None
     message: ouch.Message
+    side: str | None = None
 
 
 class _Name(NamedTuple):
@@ -50,6 +51,7 @@ class _Name(NamedTuple):
 class _Order(NamedTuple):
     account: int
     symbol: str
+    side: str
 
 
 class DropCopy:
@@ -92,15 +94,17 @@ class DropCopy:
         if isinstance(it, (ouch.Accepted, ouch.Replaced)):
             if not port:
                 raise RialtoError(f"{self._user} is a port for orders; name a drop copy's port")
-            order = _Order(_options.number(options, _options.ACCOUNT), it.symbol)
+            order = _Order(_options.number(options, _options.ACCOUNT), it.symbol, it.side)
             self._orders[_Name(port, channel, it.number)] = order
         elif isinstance(it, _OF_AN_ORDER):
-            order = self._orders.get(_Name(port, channel, it.number))
+            order = self._orders.get(name := _Name(port, channel, it.number))
+            if order and isinstance(it, ouch.Modified):
+                order = self._orders[name] = order._replace(side=it.side)
         if not order or order.symbol not in self._scales.by_symbol:
             return Copy(port, channel, None, None, it)
         if isinstance(it, (ouch.Accepted, ouch.Replaced, ouch.Executed, ouch.TradeCorrection)):
             it = it._replace(price=to_feed(it.price, self._scales.by_symbol[order.symbol]))
-        return Copy(port, channel, order.account, order.symbol, it)
+        return Copy(port, channel, order.account, order.symbol, it, order.side)
 
     def close(self) -> None:
         """Logs out. A thread that waits for a copy gets `RialtoError`."""

@@ -76,7 +76,11 @@ class Modified(NamedTuple):
 
 
 class Rejected(NamedTuple):
-    """docs/connecting/order-entry.md has the reasons."""
+    """docs/connecting/order-entry.md has the reasons.
+
+    The package itself gives the reason 0 to a replace that was sent while an earlier one was
+    unanswered, if that one is rejected.
+    """
 
     time: int
     number: int
@@ -89,7 +93,7 @@ class Rejected(NamedTuple):
 
 
 class CancelRejected(NamedTuple):
-    """The order waits for an auction that is near."""
+    """The order waits for an auction that is near, or `reduce` could remove no whole lots."""
 
     time: int
     number: int

@@ -88,9 +88,9 @@ class Sandbox:
                 self._stop()
                 raise
 
-    def connect(self, user: str | None = None, *, patience: float = 30) -> Venue:
+    def connect(self, user: str | None = None, *, patience: float = 30, feed: bool = True) -> Venue:
         """Logs in as USER, or to another port such as USR2."""
-        return connect(self.credentials, user=user, patience=patience)
+        return connect(self.credentials, user=user, patience=patience, feed=feed)
 
     def fault(self, *words: object) -> str:
         """Causes a fault such as `fault("cut USER")`, and returns the sandbox's answer."""
