@@ -25,8 +25,6 @@ CLOSE_SECONDS = 1
 MISSED_NANOS = 50_000_000
 # How long the strategy works on the backlog before the sockets are read again.
 TURN_NANOS = 1_000_000
-# Datagrams that are read in one turn.
-READS_MAX = 1024
 
 
 class Live:
@@ -86,15 +84,9 @@ class Live:
     def _read_feed(self) -> None:
         """Reads ahead of the strategy, because only an empty socket dates the next datagram."""
         feed, backlog = self.feed, self._backlog
-        if not feed:
-            return
-        for _ in range(READS_MAX):
-            if len(backlog.messages) >= BACKLOG_MAX:
-                return
+        if feed and len(backlog.messages) < BACKLOG_MAX:
             backlog.add(feed.poll(), feed._checkpoint)
             backlog.is_complete = feed.has_ended
-            if feed._is_drained or feed.has_ended:
-                return
 
     def _holds_timer(self, due: int) -> bool:
         seconds = (due - self._offset) / 1e9
@@ -148,7 +140,7 @@ class Live:
                 return
             if reads_feed and timers and not (session.marks or session.has_ended):
                 seconds = min(seconds, max(timers[0][0] - self.now(), 0) / 1e9)
-        session.wait(seconds, self.feed.sockets if self.feed and reads_feed else ())
+        session.wait(seconds, self.feed._awaited() if self.feed and reads_feed else ())
 
     def _last_items(self) -> Iterator[Item]:
         """The feed may lag behind OUCH, and its end has the closing auction."""

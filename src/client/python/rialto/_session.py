@@ -17,7 +17,16 @@ from threading import get_ident
 from ._credentials import Address, Credentials, show
 from ._errors import RialtoError
 from ._events import Guard
-from ._soup import SILENCE_SECONDS, TURN_SECONDS, Closed, NoSession, Soup, login_seconds, values_of
+from ._soup import (
+    READ_BYTES,
+    SILENCE_SECONDS,
+    TURN_SECONDS,
+    Closed,
+    NoSession,
+    Soup,
+    login_seconds,
+    values_of,
+)
 from ._wait import wait_for
 
 # The pauses of one round through all addresses.
@@ -232,7 +241,8 @@ class Session:
             return
         try:
             for _ in range(_READS_MAX):
-                if not self.soup.read():
+                # A short read has emptied the socket.
+                if self.soup.read() < READ_BYTES:
                     break
             self._take_all()
             self.soup.keep_alive()

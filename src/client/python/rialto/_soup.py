@@ -22,7 +22,9 @@ SILENCE_SECONDS = 5
 TURN_SECONDS = 3
 # The venue may end a session that has sent nothing for so long.
 TIMEOUT_SECONDS = 15
-_READ_BYTES = 1 << 16
+READ_BYTES = 1 << 16
+# The types of packets.
+SEQUENCED, _HEARTBEAT = b"SH"
 
 
 class Closed(ConnectionError):
@@ -103,24 +105,27 @@ class Soup:
                 return
             self._sent = time.monotonic()
 
-    def read(self) -> bool:
-        """Adds the whole packets that have arrived to `packets`. False if no byte has arrived."""
+    def read(self) -> int:
+        """Adds the whole packets that have arrived to `packets`. Returns the count of new bytes."""
         try:
-            new = self.socket.recv(_READ_BYTES)
+            new = self.socket.recv(READ_BYTES)
         except BlockingIOError:
-            return False
+            return 0
         if not new:
             raise Closed("the venue closed the connection")
-        data, at, self._heard = self._rest + new, 0, time.monotonic()
-        while (end := at + 2 + int.from_bytes(data[at : at + 2], "big")) <= len(data):
-            packet = data[at + 2 : end]
-            if packet[:1] == b"S":
+        self._heard = time.monotonic()
+        data = self._rest + new
+        size = len(data)
+        at = 0
+        while at + 2 < size and (end := at + 2 + (data[at] << 8 | data[at + 1])) <= size:
+            kind = data[at + 2]
+            if kind == SEQUENCED:
                 self._sequence += 1
-            if packet != b"H":
-                self.packets.append(packet)
+            if kind != _HEARTBEAT:
+                self.packets.append(data[at + 2 : end])
             at = end
         self._rest = data[at:]
-        return True
+        return len(new)
 
     def keep_alive(self) -> None:
         """Sends what is left, or else a heartbeat if one is due."""

@@ -22,6 +22,10 @@ _END_OF_SESSION = 0xFFFF
 _RETRY_SECONDS = 0.02
 # Messages that are kept behind a gap. Later ones are requested in their turn.
 _AHEAD_MAX = 1_000_000
+# Datagrams that one `poll` reads from a socket.
+_READS_MAX = 1024
+# Larger than any datagram of the feed. Python allocates this much for each read.
+_DATAGRAM_BYTES = 2048
 
 
 class Feed:
@@ -40,19 +44,19 @@ class Feed:
         self._servers = deque(given.addresses("feed", "requests"))
         self._patience = patience
         group, snapshots = given.address("feed", "group"), given.addresses("feed", "snapshots")
-        # When the group's socket was last empty, and whether the last `poll` found it so.
-        self._drained_at, self._is_drained = time.monotonic(), True
+        # When the group's socket was last empty.
+        self._drained_at = time.monotonic()
         with ExitStack() as opened:
             self.sockets = [
                 opened.enter_context(socket.socket(type=socket.SOCK_DGRAM)) for _ in range(2)
             ]
-            self._receive: list[Callable[[int], bytes]] = [it.recv for it in self.sockets]
+            self._receive: Callable[[int], bytes] = self.sockets[0].recv
             self._remedy = ""
             if given.text("faults", "feed", "") == "True":
                 try:
                     stream = Stream(given)
                     self.sockets[0] = opened.enter_context(stream.socket)
-                    self._receive[0] = stream.recv
+                    self._receive = stream.recv
                 except RialtoError as why:
                     # Multicast may still reach this host.
                     self._remedy = f"; {why}"
@@ -123,19 +127,17 @@ class Feed:
 
     def poll(self) -> list[bytes]:
         """The raw messages that are in order by now. It neither waits nor updates `books`."""
-        now, messages = time.monotonic(), []
-        self._is_drained = False
-        for receive, is_group in zip(self._receive, (True, False)):
-            try:
-                self._take(receive(1 << 16), now, is_group)
-            except BlockingIOError:
-                if is_group:
-                    self._drained_at, self._is_drained = now, True
-            except struct.error:
-                pass
-        while self._next in self._ahead:
-            messages.append(self._ahead.pop(self._next))
-            self._next, self._moved = self._next + 1, now
+        now = time.monotonic()
+        messages: list[bytes] = []
+        try:
+            for _ in range(_READS_MAX):
+                self._take(self._receive(_DATAGRAM_BYTES), now, messages, is_group=True)
+        except BlockingIOError:
+            self._drained_at = now
+        if self._next < self._known:
+            with suppress(BlockingIOError):
+                for _ in range(_READS_MAX):
+                    self._take(self.sockets[1].recv(_DATAGRAM_BYTES), now, messages, is_group=False)
         missing = self._known - self._next
         if missing and (self._asked[0] != self._next or now > self._asked[1] + _RETRY_SECONDS):
             # A repeated request goes to the next server.
@@ -159,25 +161,49 @@ class Feed:
     def _has_gap(self) -> bool:
         return self._next < self._known
 
-    def _take(self, datagram: bytes, now: float, is_group: bool) -> None:
+    def _take(self, datagram: bytes, now: float, messages: list[bytes], *, is_group: bool) -> None:
+        """Adds the messages that are in order after this datagram."""
+        size = len(datagram)
+        if size < _HEADER.size:
+            return
         session, first, count = _HEADER.unpack_from(datagram)
         if session != self._session:
             if session > self._session and session.isdigit():
                 raise RialtoError("the venue has begun a new session; connect again")
             return
         if count == _END_OF_SESSION:
-            count, self._is_complete = 0, True
-        # A retransmission or a duplicate says nothing about the present.
-        if is_group and first >= self._known:
+            count = 0
+            self._is_complete = True
+        # A retransmission or a duplicate says nothing about the present, and a later datagram
+        # after the same time says nothing new.
+        if is_group and first >= self._known and self._drained_at > self._checkpoint[1]:
             self._checkpoint = first, self._drained_at
-        if self._known == self._next:
-            self._moved = now
-        self._known, at = max(self._known, first + count), _HEADER.size
+        wanted = self._next
+        at = _HEADER.size
         for number in range(first, first + count):
-            end = at + 2 + int.from_bytes(datagram[at : at + 2], "big")
-            if self._next <= number < self._next + _AHEAD_MAX and end <= len(datagram):
-                self._ahead[number] = datagram[at + 2 : end]
-            at = end
+            start = at + 2
+            if start > size or (at := start + (datagram[at] << 8 | datagram[at + 1])) > size:
+                break
+            if number == wanted:
+                messages.append(datagram[start:at])
+                wanted += 1
+            elif wanted < number < wanted + _AHEAD_MAX:
+                self._ahead[number] = datagram[start:at]
+        if self._ahead:
+            for number in range(self._next, wanted):
+                self._ahead.pop(number, None)
+            while wanted in self._ahead:
+                messages.append(self._ahead.pop(wanted))
+                wanted += 1
+        if wanted > self._next or self._known == wanted:
+            self._moved = now
+        self._next = wanted
+        if first + count > self._known:
+            self._known = first + count
+
+    def _awaited(self) -> list[socket.socket]:
+        """The sockets that `poll` reads. A late retransmission stays unread until the next gap."""
+        return self.sockets if self._next < self._known else self.sockets[:1]
 
     def _follow(self) -> Iterator[itch.Message | None]:
         yield from self.snapshot
@@ -188,7 +214,7 @@ class Feed:
                 yield message
 
     def _wait(self) -> None:
-        wait_for(self.sockets, _RETRY_SECONDS)
+        wait_for(self._awaited(), _RETRY_SECONDS)
 
     def _stop(self) -> None:
         """Ends the iteration, also in another thread, before the sockets are closed."""
