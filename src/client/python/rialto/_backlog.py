@@ -47,7 +47,8 @@ class Backlog:
 
     def pop(self) -> bytes:
         self._next += 1
-        self._renew()
+        if self._checkpoints:
+            self._renew()
         return self.messages.popleft()
 
     def _renew(self) -> None:

@@ -76,6 +76,9 @@ class Guard:
 
     An exception that leaves the block may have torn the update, so every later block fails, in
     every thread. A block that changes nothing takes only `lock`.
+
+    The blocks of each event and each request take `lock`, check `failure` and call `fail`
+    themselves, because a second `with` would cost as much as their own work.
     """
 
     def __init__(self) -> None:
@@ -89,11 +92,15 @@ class Guard:
             raise RialtoError(self.failure)
 
     def __exit__(self, _kind: object, error: BaseException | None, _trace: object) -> None:
+        if error:
+            self.fail(error)
+        self.lock.__exit__()
+
+    def fail(self, error: BaseException) -> None:
         if isinstance(error, RialtoError):
             self.failure = str(error)
-        elif error:
+        else:
             self.failure = f"{error!r} interrupted an update of orders or books; connect again"
-        self.lock.__exit__()
 
 
 class Events(Iterator[T]):
@@ -119,29 +126,31 @@ class Events(Iterator[T]):
                 self._has_stopped = True
 
     def __next__(self) -> T:
+        guard = self._guard
+        ready = self._ready
         while True:
-            if not (self._ready or self._has_stopped):
-                with self._guard:
-                    self._step()
-            try:
-                return self._ready.popleft()
-            except IndexError:
-                pass
+            if not (ready or self._has_stopped):
+                with guard.lock:
+                    if guard.failure:
+                        raise RialtoError(guard.failure)
+                    try:
+                        # Another thread may have stopped the events while this one waited.
+                        if not self._has_stopped and (event := next(self._steps)) is not None:
+                            ready.append(event)
+                    except StopIteration:
+                        self._has_stopped = True
+                    except BaseException as error:
+                        guard.fail(error)
+                        raise
+            if ready:
+                # Another thread may take the event first.
+                try:
+                    return ready.popleft()
+                except IndexError:
+                    pass
             if not self._has_stopped:
                 self._wait()
             elif self._error:
                 raise RialtoError(self._error)
             else:
                 raise StopIteration
-
-    def _step(self) -> None:
-        # Another thread may have stopped the events while this one waited for the lock.
-        if self._has_stopped:
-            return
-        try:
-            event = next(self._steps)
-        except StopIteration:
-            self._has_stopped = True
-            return
-        if event is not None:
-            self._ready.append(event)

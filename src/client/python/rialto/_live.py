@@ -12,7 +12,7 @@ from threading import get_ident
 from ._backlog import BACKLOG_MAX, Backlog
 from ._credentials import Credentials, Source
 from ._errors import CLOSED, RialtoError
-from ._events import Guard, T
+from ._events import Guard
 from ._lockstep import END, FEED, IDLE, MARKED, OUCH, TIMER, Item, Timers
 from ._scales import Scales, question, symbol_of
 from ._session import POLL_SECONDS
@@ -75,12 +75,6 @@ class Live:
     def age(self) -> float:
         return self._backlog.age(time.monotonic())
 
-    def watched(self, steps: Iterator[T]) -> Iterator[T]:
-        """Checks the age before each event and each wait."""
-        for step in steps:
-            self._backlog.watch(time.monotonic())
-            yield step
-
     def _read_feed(self) -> None:
         """Reads ahead of the strategy, because only an empty socket dates the next datagram."""
         feed, backlog = self.feed, self._backlog
@@ -95,51 +89,64 @@ class Live:
 
     def items(self, timers: Timers) -> Iterator[Item]:
         session = self.session
+        inbox = session.inbox
+        backlog = self._backlog
+        has_message = self._scales.has_message
         # Whether a mark was sent for the first timer. That of a `reduce` may precede other requests.
         is_marked = False
-        while not session.has_ended or session.inbox:
+        while not session.has_ended or inbox:
             session.poll()
-            while self._scales.has_message():
-                yield OUCH, self.now(), session.inbox.popleft()
-            if self._owes_marked and not (session.marks or session.deadline or session.inbox):
+            backlog.watch(time.monotonic())
+            now = self.now()
+            while inbox and has_message():
+                yield OUCH, now, inbox.popleft()
+                now = self._offset + time.monotonic_ns()
+            if self._owes_marked and not (session.marks or session.deadline or inbox):
                 self._owes_marked = False
-                yield MARKED, self.now(), b""
-            session.flush()
-            if session.deadline is None and not (session.has_ended or session.inbox):
+                yield MARKED, now, b""
+            if session.soup.unsent:
+                session.flush()
+            if session.deadline is None and not (session.has_ended or inbox):
+                self._read_feed()
                 was_marked = is_marked and not session.marks
                 is_marked = is_marked and not was_marked
-                self._read_feed()
-                late = self.now() - timers[0][0] if timers else -1
+                now = self.now()
+                late = now - timers[0][0] if timers else -1
                 if late >= 0 and not session.marks and not self._holds_timer(timers[0][0]):
                     # A timer waits for the answers to all that was sent before it. If it was
                     # missed, fills of resting orders may be on their way too.
                     if was_marked or (late < MISSED_NANOS and not session.unanswered()):
-                        self._backlog.fired_at = time.monotonic()
-                        yield TIMER, self.now(), b""
+                        backlog.fired_at = time.monotonic()
+                        yield TIMER, now, b""
+                        now = self.now()
                     else:
                         session.mark()
                         is_marked = True
-                now = self.now()
                 end = now + TURN_NANOS
-                while self._backlog.messages and now < end:
-                    yield FEED, now, self._backlog.pop()
-                    now = self.now()
+                while backlog.messages and now < end:
+                    yield FEED, now, backlog.pop()
+                    now = self._offset + time.monotonic_ns()
             yield IDLE, 0, b""
         yield from self._last_items()
 
     def wait(self, timers: Timers) -> None:
-        """Until `items` may have more. It tears nothing, so it can be interrupted."""
+        """Until `items` may have more. It tears nothing, so it can be interrupted.
+
+        It reads without the lock, and a stale value only changes the length of this wait.
+        """
         session = self.session
         seconds = POLL_SECONDS
-        with self._guard:
-            if self._scales.has_message():
-                return
-            # The feed rests while the session catches up, or an answer waits for its decimals.
-            reads_feed = session.has_ended or (session.deadline is None and not session.inbox)
-            if reads_feed and self._backlog.messages:
-                return
-            if reads_feed and timers and not (session.marks or session.has_ended):
-                seconds = min(seconds, max(timers[0][0] - self.now(), 0) / 1e9)
+        if session.inbox:
+            with self._guard:
+                if self._scales.has_message():
+                    return
+        # The feed rests while the session catches up, or an answer waits for its decimals.
+        reads_feed = session.has_ended or (session.deadline is None and not session.inbox)
+        if reads_feed and self._backlog.messages:
+            return
+        if reads_feed and not (session.marks or session.has_ended):
+            for due, _, _ in timers[:1]:
+                seconds = min(seconds, max(due - self.now(), 0) / 1e9)
         session.wait(seconds, self.feed._awaited() if self.feed and reads_feed else ())
 
     def _last_items(self) -> Iterator[Item]:
@@ -151,6 +158,7 @@ class Live:
             except RialtoError:
                 has_failed = True
             while self._backlog.messages:
+                self._backlog.watch(time.monotonic())
                 yield FEED, self.now(), self._backlog.pop()
                 heard = time.monotonic()
             if has_failed or self._backlog.is_complete or time.monotonic() > heard + CLOSE_SECONDS:

@@ -19,6 +19,7 @@ from ._errors import RialtoError
 from ._events import Guard
 from ._soup import (
     READ_BYTES,
+    SEQUENCED,
     SILENCE_SECONDS,
     TURN_SECONDS,
     Closed,
@@ -103,14 +104,18 @@ class Session:
         self._take_all()
 
     def _take(self, packet: bytes) -> None:
-        self.has_ended |= packet == b"Z"
-        if packet[:1] == b"+":
-            self._take_answer(packet)
-        elif packet[:1] == b"S":
+        if packet[0] == SEQUENCED:
             self._sequence += 1
-            self._take_message(packet[1:])
+            if packet[1:2] == b"Q":
+                self._take_account_answer(packet[1:])
+            else:
+                self.inbox.append(packet[1:])
+        elif packet[:1] == b"+":
+            self._take_answer(packet)
+        elif packet == b"Z":
+            self.has_ended = True
 
-    def _take_message(self, message: bytes) -> None:
+    def _take_account_answer(self, message: bytes) -> None:
         self.inbox.append(message)
 
     def _take_answer(self, packet: bytes) -> None:
@@ -122,8 +127,9 @@ class Session:
                 return
 
     def _take_all(self) -> None:
-        while self.soup.packets:
-            self._take(self.soup.packets.popleft())
+        packets = self.soup.packets
+        while packets:
+            self._take(packets.popleft())
 
     def _break(self, why: OSError) -> None:
         """The connection of a running session has failed."""

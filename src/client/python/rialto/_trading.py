@@ -72,7 +72,7 @@ class Trading(Session):
             self._take(self.soup.next())
             self.soup.keep_alive()
 
-    def _take_message(self, message: bytes) -> None:
+    def _take_account_answer(self, message: bytes) -> None:
         if not is_mark(message):
             self.inbox.append(message)
         elif self.marks:

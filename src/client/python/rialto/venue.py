@@ -278,7 +278,7 @@ class Venue:
             opening += live.feed.snapshot if live.feed else []
             for message in self._link.history:
                 self._learn_unseen(message)
-            steps = live.watched(self._run(opening))
+            steps = self._run(opening)
             self._events = Events(steps, lambda: live.wait(self._timers), self._guard)
             self._guard.lock.install_handlers()
         self._items = self._link.items(self._timers)
@@ -458,10 +458,16 @@ class Venue:
             if not possible:
                 return
             self._check_open()
-            with self._guard:
+            if self._guard.failure:
+                raise RialtoError(self._guard.failure)
+            try:
                 for it in possible:
-                    it.is_canceling, it._canceled_before = True, self._number
+                    it.is_canceling = True
+                    it._canceled_before = self._number
                     self._link.send(self.now, _CANCEL.pack(b"X", it.number, 0))
+            except BaseException as error:
+                self._guard.fail(error)
+                raise
         self._link.deliver()
 
     def reduce(self, order: Order, shares: int) -> None:
@@ -579,7 +585,8 @@ class Venue:
             if self._has_ended:
                 self._end_late_requests()
         finally:
-            self._forget()
+            with self._guard.lock:
+                self._forget()
             link.close()
 
     def __enter__(self) -> "Venue":  # noqa: PYI034 (Python 3.10 lacks Self)
@@ -596,6 +603,7 @@ class Venue:
         timers, decode, apply = self._timers, itch.decode, self._books.apply
         # Live, the caller holds the lock. In a replay, only steps that touch orders or timers do.
         lock = self._guard.lock
+        learn = self._learn if isinstance(self._link, Live) else self._learn_in_replay
         for kind, time, message in self._items:
             if kind == IDLE:
                 self._is_idle = True
@@ -608,12 +616,11 @@ class Venue:
                     apply(event := decode(message))
                     yield event
             elif kind == OUCH:
-                with lock:
-                    answer = self._learn(message)
-                yield answer
+                yield learn(message)
                 while self._verdicts:
                     yield self._verdicts.popleft()
-                self._forget()
+                if self._ended:
+                    self._forget()
             elif kind == MARKED:
                 with lock:
                     self._judge_reductions(time)
@@ -712,13 +719,20 @@ class Venue:
         self._forget()
 
     def _send(self, order: Order, request: bytes, original: Order | None = None) -> None:
-        with self._guard:
+        """The caller holds the lock."""
+        if self._guard.failure:
+            raise RialtoError(self._guard.failure)
+        try:
             if original:
                 original._successor = order
                 order._chain.append(order)
-            self.orders[order.number], order._request = order, request
+            order._request = request
+            self.orders[order.number] = order
             self._number += 1
             self._link.send(self.now, request)
+        except BaseException as error:
+            self._guard.fail(error)
+            raise
 
     def _unanswered(self) -> list[bytes]:
         """In the order of their first sending, which decides what trades with what."""
@@ -750,6 +764,10 @@ class Venue:
     def _in_feed_unit(self, answer: _Priced, symbol: str) -> _Priced:
         scale = self._link.known_scale(symbol)
         return answer._replace(price=to_feed(answer.price, scale)) if scale else answer
+
+    def _learn_in_replay(self, message: bytes) -> ouch.Message:
+        with self._guard.lock:
+            return self._learn(message)
 
     def _learn_unseen(self, message: bytes) -> None:
         self._learn(message)
@@ -864,7 +882,6 @@ class Venue:
             ended = ended._successor
 
     def _forget(self) -> None:
-        if self._ended:
-            with self._guard.lock:
-                while self._ended:
-                    self.orders.pop(self._ended.pop(), None)
+        """Live, the caller holds the lock. In a replay, other threads only add orders."""
+        while self._ended:
+            self.orders.pop(self._ended.pop(), None)
