@@ -2,8 +2,8 @@
 
 Each order rests, and is canceled once it is accepted. The package keeps its orders and follows the
 feed meanwhile. The floor sends the same requests, each with a system call of its own as the package
-does, and only counts the answers. Both take turns on the port of RIALTO_CREDENTIALS, and nobody
-else may trade.
+does, and only counts the answers. The package also runs within `batch`, and without the feed. All
+take turns on the port of RIALTO_CREDENTIALS, and nobody else may trade.
 """
 
 import argparse
@@ -14,6 +14,7 @@ import statistics
 import struct
 import time
 from collections.abc import Iterator
+from contextlib import nullcontext
 from dataclasses import dataclass
 from pathlib import Path
 
@@ -37,9 +38,9 @@ class Load:
     in_flight: int
 
 
-def time_package(load: Load) -> float:
-    """Seconds until the last order is canceled, and has left the feed."""
-    with rialto.connect() as venue:
+def time_package(load: Load, *, batch: bool = False, feed: bool = True) -> float:
+    """Seconds until the last order is canceled, and has left the feed if there is one."""
+    with rialto.connect(feed=feed) as venue, venue.batch() if batch else nullcontext():
         start = time.perf_counter()
         for _ in range(load.in_flight):
             venue.enter("B", 1, load.symbol, load.price)
@@ -57,7 +58,7 @@ def time_package(load: Load) -> float:
                 deleted += 1
             elif type(event) in (ouch.Rejected, ouch.Executed):
                 raise SystemExit(f"an order did not rest: {event}; choose another price")
-            if canceled == load.orders and deleted >= load.orders:
+            if canceled == load.orders and (deleted >= load.orders or not feed):
                 return time.perf_counter() - start
     raise SystemExit("the trading day has ended; start the next one")
 
@@ -109,18 +110,28 @@ def time_floor(load: Load) -> float:
 
 
 def measure(load: Load, rounds: int) -> dict[str, float]:
-    """The medians of the rounds. The ratio is taken within each round."""
+    """The medians of the rounds. Each ratio is taken within its round."""
     package: list[float] = []
+    batch: list[float] = []
+    without_feed: list[float] = []
     floor: list[float] = []
     for _ in range(rounds):
         package.append(time_package(load))
+        batch.append(time_package(load, batch=True))
+        without_feed.append(time_package(load, feed=False))
         floor.append(time_floor(load))
-    ratios = [ours / bare for ours, bare in zip(package, floor, strict=True)]
+
+    def over_floor(times: list[float]) -> float:
+        ratios = [ours / bare for ours, bare in zip(times, floor, strict=True)]
+        return round(statistics.median(ratios), 2)
+
     return {
         "in_flight": load.in_flight,
         "package_per_s": round(load.orders / statistics.median(package)),
         "floor_per_s": round(load.orders / statistics.median(floor)),
-        "time_over_floor": round(statistics.median(ratios), 2),
+        "time_over_floor": over_floor(package),
+        "batch_over_floor": over_floor(batch),
+        "without_feed_over_floor": over_floor(without_feed),
     }
 
 

@@ -14,6 +14,8 @@ use serde_json::{Value, json};
 
 use crate::replay::{MESSAGES, Place, Started, summary};
 
+#[path = "../../examples/market_maker.rs"]
+mod market_maker;
 #[path = "../../examples/strategy.rs"]
 mod strategy;
 
@@ -85,6 +87,22 @@ fn the_market_maker_has_one_result_for_each_latency_whatever_the_load() {
     assert_eq!(run("100us"), first);
     DONE.store(true, Ordering::Relaxed);
     assert_ne!(run("5ms").1[0], first.1[0]);
+}
+
+#[test]
+fn the_market_maker_sends_the_same_messages_in_rust_and_in_python() {
+    if env::var_os("RIALTO_LOCKSTEP").is_some() {
+        return market_maker::main().unwrap();
+    }
+    let place = with_a_busy_queue();
+    let this = env::current_exe().unwrap();
+    // The test harness takes the symbol for a filter that no test matches.
+    let rust = [this.to_str().unwrap(), "ACME", "the_market_maker_sends_the_same"];
+    let result =
+        |program: &[&str]| summary(&prints(&mut lockstep(&place, "", program)))["program"].clone();
+    let python = result(&["python3", MARKET_MAKER, "ACME"]);
+    assert_eq!(python["positions"]["ACME"]["shares"], 500);
+    assert_eq!(result(&rust), python);
 }
 
 #[test]
@@ -169,7 +187,10 @@ fn a_strategy_that_lags_hears_the_feed_to_the_end_of_the_day() {
     let python = python.args(["-uc", code]).stdin(Stdio::piped()).stdout(Stdio::piped());
     let mut python = python.spawn().unwrap();
     BufReader::new(python.stdout.take().unwrap()).lines().next();
-    succeeds(within(&place, rialto()).args(["market", "day-end", "--config", "site/node.toml"]));
+    // As at midnight, the next day's feed waits after the end of this one.
+    for step in ["day-end", "day-start"] {
+        succeeds(within(&place, rialto()).args(["market", step, "--config", "site/node.toml"]));
+    }
 
     assert!(python.wait().unwrap().success());
     let mut last = Vec::new();
@@ -257,7 +278,7 @@ fn the_python_benchmark_reports_the_package_and_its_floor() {
     let said = prints(python.args(["GLAS", "800000", "--orders", "20", "--rounds", "2"]));
     let results: Vec<Value> = said.lines().map(|it| serde_json::from_str(it).unwrap()).collect();
     assert_eq!(results.iter().map(|it| &it["in_flight"]).collect::<Vec<_>>(), [1, 20]);
-    for key in ["package_per_s", "floor_per_s", "time_over_floor"] {
+    for key in ["package_per_s", "floor_per_s", "time_over_floor", "batch_over_floor"] {
         assert!(results.iter().all(|it| it[key].as_f64().unwrap() > 0.0), "{said}");
     }
 }

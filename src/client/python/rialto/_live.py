@@ -1,6 +1,6 @@
 """The link to a live venue: puts its answers, its feed and the timers in order.
 
-`items`, `send` and `known_scale` run under the guard, and never wait. `wait`, `deliver`, `scale`,
+`items`, `send` and `mark` run under the guard, and never wait. `wait`, `deliver`, `scale`,
 `settle` and `close` wait for the network, so their callers must not hold the lock.
 """
 
@@ -50,6 +50,8 @@ class Live:
         self._owes_marked = False
         self.session = Trading(given, user, patience, guard, parked, unanswered)
         self._scales = Scales(given, self.session)
+        # How many more decimals a symbol's prices have in OUCH than in the feed, as far as known.
+        self.scales = self._scales.by_symbol
         self.history = list(self.session.inbox)
         self.session.inbox.clear()
         self.start = int.from_bytes(self.history[-1][1:9], "big")
@@ -78,7 +80,7 @@ class Live:
     def _read_feed(self) -> None:
         """Reads ahead of the strategy, because only an empty socket dates the next datagram."""
         feed, backlog = self.feed, self._backlog
-        if feed and len(backlog.messages) < BACKLOG_MAX:
+        if feed and not feed.has_ended and len(backlog.messages) < BACKLOG_MAX:
             backlog.add(feed.poll(), feed._checkpoint)
             backlog.is_complete = feed.has_ended
 
@@ -194,12 +196,8 @@ class Live:
                     return
             self.session.wait()
 
-    def known_scale(self, symbol: str) -> int:
-        """As `scale`, for the symbol of a message that `items` or `settle` has passed on."""
-        return self._scales.by_symbol.get(symbol.rstrip(), 0)
-
     def scale(self, symbol: str) -> int:
-        """How many more decimals the symbol's prices have in OUCH than in the feed."""
+        """The symbol's entry of `scales`, for which it asks if necessary; 0 if it is not listed."""
         symbol = symbol.rstrip()
         if symbol in self._scales.by_symbol:
             return self._scales.by_symbol[symbol]
@@ -210,7 +208,7 @@ class Live:
             with self._guard:
                 self.session.poll()
                 if self._scales.request(symbol):
-                    return self.known_scale(symbol)
+                    return self.scales.get(symbol, 0)
             self.session.wait()
 
     def settle(self, learn: Callable[[bytes], None], may_trade: Callable[[], bool]) -> None:

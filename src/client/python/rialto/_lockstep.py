@@ -26,6 +26,8 @@ class Lockstep:
         self._lock = lock
         # The count of unanswered marks.
         self._marks = 0
+        # All prices of a replay have the feed's decimals.
+        self.scales: dict[str, int] = {}
         try:
             self._socket = socket.socket(fileno=int(descriptor))
         except (OSError, ValueError):
@@ -92,8 +94,6 @@ class Lockstep:
 
     def scale(self, symbol: str) -> int:
         return 0
-
-    known_scale = scale
 
     def close(self) -> None:
         with self._socket, self._reader, suppress(OSError):

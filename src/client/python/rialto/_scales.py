@@ -9,6 +9,8 @@ from ._session import Session
 
 # The price of a market order, which is never converted.
 MARKET_PRICE = 0x7FFFFFFF
+# The offset of the symbol in an Accepted and a Replaced.
+_SYMBOL_AT = {b"A": 18, b"U": 22}
 
 
 def to_feed(price: int, scale: int) -> int:
@@ -20,13 +22,8 @@ def to_feed(price: int, scale: int) -> int:
 
 def symbol_of(message: bytes) -> str | None:
     """The symbol of an Accepted or a Replaced. Every later message of an order follows one."""
-    match message[:1]:
-        case b"A":
-            return text(message[18:26])
-        case b"U":
-            return text(message[22:30])
-        case _:
-            return None
+    at = _SYMBOL_AT.get(message[:1])
+    return text(message[at : at + 8]) if at else None
 
 
 def question(symbol: str) -> str:
@@ -55,4 +52,7 @@ class Scales:
 
     def has_message(self) -> bool:
         """Whether the session's inbox begins with a message whose prices can be converted."""
-        return bool(self._session.inbox) and self.request_for(self._session.inbox[0])
+        if not self._session.inbox:
+            return False
+        symbol = symbol_of(self._session.inbox[0])
+        return symbol is None or symbol in self.by_symbol or self.request(symbol)

@@ -238,7 +238,7 @@ class Session:
     def _replaced(self) -> RialtoError:
         return self.error(
             f"another program has logged in as {self._login[0]}, or the venue has ended the "
-            "session; give each program a port of its own, with user=..."
+            "session; give each program a port of its own"
         )
 
     def poll(self) -> None:

@@ -4,27 +4,26 @@ import select
 import socket
 import time
 from collections.abc import Sequence
-from contextlib import suppress
-
-# `select` takes only descriptors below this number, except on Windows, which lacks `poll`.
-_SELECT_END = 1024
 
 
 def wait_for(
     readable: Sequence[socket.socket], seconds: float, writable: Sequence[socket.socket] = ()
 ) -> bool:
     """Waits until a socket is ready, or another thread has closed one. False after `seconds`."""
-    reads = [it.fileno() for it in readable]
-    writes = [it.fileno() for it in writable]
-    if not reads + writes:
+    # `select` is preferred, because `poll` rounds the time up to a millisecond.
+    try:
+        if readable or writable:
+            return any(select.select(readable, writable, (), seconds))
         time.sleep(seconds)
         return False
-    if min(reads + writes) < 0:
+    except OSError:
         return True
-    # `select` is preferred, because `poll` rounds the time up to a millisecond.
-    if max(reads + writes) < _SELECT_END or not hasattr(select, "poll"):
-        with suppress(OSError):
-            return any(select.select(reads, writes, [], seconds))
+    except ValueError:
+        # A socket is closed, or its descriptor is too high for `select`. Windows has no such limit.
+        pass
+    reads = [it.fileno() for it in readable]
+    writes = [it.fileno() for it in writable]
+    if min(reads + writes) < 0:
         return True
     poll = select.poll()
     for number in {*reads, *writes}:

@@ -132,8 +132,15 @@ class Feed:
         try:
             for _ in range(_READS_MAX):
                 self._take(self._receive(_DATAGRAM_BYTES), now, messages, is_group=True)
+                if self._is_complete:
+                    # The next day's datagrams may follow.
+                    break
         except BlockingIOError:
             self._drained_at = now
+        except RialtoError:
+            # The cause lasts, so the next call raises it after these messages.
+            if not messages:
+                raise
         if self._next < self._known:
             with suppress(BlockingIOError):
                 for _ in range(_READS_MAX):
@@ -198,8 +205,7 @@ class Feed:
         if wanted > self._next or self._known == wanted:
             self._moved = now
         self._next = wanted
-        if first + count > self._known:
-            self._known = first + count
+        self._known = max(self._known, first + count)
 
     def _awaited(self) -> list[socket.socket]:
         """The sockets that `poll` reads. A late retransmission stays unread until the next gap."""

@@ -10,10 +10,11 @@ import struct
 import threading
 import warnings
 from collections import Counter, deque
-from collections.abc import Iterator, Mapping
+from collections.abc import Generator, Iterator, Mapping
 from contextlib import contextmanager, suppress
 from dataclasses import dataclass, field
 from enum import Enum
+from functools import lru_cache
 from typing import Final, NamedTuple, TypeVar
 from weakref import WeakSet
 
@@ -92,24 +93,26 @@ class Order:
     reference: int | None = None
     is_canceling: bool = False
     # Whether it can no longer trade. A replace down to the filled shares has none open before that.
-    _has_ended: bool = field(default=False, repr=False)
+    _has_ended: bool = field(default=False, init=False, repr=False)
     # Price times shares of the fills in `filled`.
-    _value: int = field(default=0, repr=False)
+    _value: int = field(default=0, init=False, repr=False)
     # The time of day at which a good-till-time order ends.
-    _expires_at: int | None = field(default=None, repr=False)
-    _request: bytes = field(default=b"", repr=False)
+    _expires_at: int | None = field(default=None, init=False, repr=False)
+    _request: bytes = field(default=b"", init=False, repr=False)
     # The next free number when its cancel was sent.
-    _canceled_before: int = field(default=0, repr=False)
+    _canceled_before: int = field(default=0, init=False, repr=False)
     # The time in force, the display and the options that a replace repeats.
-    _terms: tuple[bytes, bytes, Mapping[int, bytes]] = field(default=(b"", b"", {}), repr=False)
-    _successor: "Order | None" = field(default=None, repr=False)
+    _terms: tuple[bytes, bytes, Mapping[int, bytes]] = field(
+        default=(b"", b"", {}), init=False, repr=False
+    )
+    _successor: "Order | None" = field(default=None, init=False, repr=False)
     # Shared by an order and all its successors: those that were open at the last replace.
-    _chain: "list[Order]" = field(default_factory=list, repr=False)
+    _chain: "list[Order]" = field(default_factory=list, init=False, repr=False)
     # Shared from the first order with a fill on: those whose `filled` a bust may change. It is
     # weak, because a quote may be replaced all day.
-    _heirs: "WeakSet[Order] | None" = field(default=None, repr=False)
+    _heirs: "WeakSet[Order] | None" = field(default=None, init=False, repr=False)
     # Whether the venue has answered that the cancel waits for an auction.
-    _is_cancel_pending: bool = field(default=False, repr=False)
+    _is_cancel_pending: bool = field(default=False, init=False, repr=False)
     # Names the venue, the port and the day in which `number` means this order.
     _stream: str | None = field(default=None, repr=False)
 
@@ -159,6 +162,8 @@ def connect(
 
 
 def _whole(name: str, value: int, end: int) -> int:
+    if type(value) is int and 0 < value < end:
+        return value
     # A bool is an int, but here it is a comparison's result that was passed by mistake.
     is_integer = hasattr(value, "__index__") and not isinstance(value, bool)
     if is_integer and 0 < (whole := operator.index(value)) < end:
@@ -181,9 +186,14 @@ def _check_side(side: str) -> None:
 
 
 def _symbol_field(symbol: str) -> bytes:
-    if not (isinstance(symbol, str) and _SYMBOL.fullmatch(symbol)):
+    if not (isinstance(symbol, str) and (padded := _padded_symbol(symbol))):
         raise ValueError(f"a symbol has 1 to 8 ASCII characters, not {symbol!r}")
-    return symbol.encode().ljust(8)
+    return padded
+
+
+@lru_cache(maxsize=1 << 16)
+def _padded_symbol(symbol: str) -> bytes | None:
+    return symbol.encode().ljust(8) if _SYMBOL.fullmatch(symbol) else None
 
 
 def _id_field(client_order_id: str) -> bytes:
@@ -491,7 +501,7 @@ class Venue:
         self._link.deliver()
 
     @contextmanager
-    def batch(self) -> Iterator[None]:
+    def batch(self) -> Generator[None, None, None]:
         """Lets this thread's requests within a `with` share system calls.
 
         They leave at its end, and whenever the program asks for an event and the venue has to read
@@ -662,8 +672,11 @@ class Venue:
     def _possible(self, order: Order) -> list[Order]:
         """The orders of its chain that may be open when the next request arrives, oldest first."""
         # The order may be that of an earlier connection, which no answer updates any more.
-        chain = (self.orders.get(it.number) for it in order._chain or [order] if not it._has_ended)
-        return [it for it in chain if it and not it._has_ended]
+        possible = []
+        for it in order._chain or (order,):
+            if not it._has_ended and (own := self.orders.get(it.number)) and not own._has_ended:
+                possible.append(own)
+        return possible
 
     def _judge_reductions(self, time: int) -> None:
         """The venue has dealt with all partial cancels, so it has ignored those that are left."""
@@ -749,20 +762,25 @@ class Venue:
         return [request for _, _, request in sorted(requests)]
 
     def _stop_field(self, symbol: str, price: int) -> bytes:
-        return self._to_ouch(symbol, price, "stop_price").to_bytes(8, "big")
+        return self._to_ouch(symbol, price, "stop_price (25.10 is 251000)").to_bytes(8, "big")
 
-    def _to_ouch(self, symbol: str, price: int | None, name: str = "a price") -> int:
+    def _to_ouch(
+        self, symbol: str, price: int | None, name: str = "a price (25.10 is 251000)"
+    ) -> int:
         if price is None:
             return MARKET_PRICE
-        price = _whole(f"{name} (25.10 is 251000)", price, 1 << 32)
-        scale = self._link.scale(symbol)
+        price = _whole(name, price, 1 << 32)
+        if (scale := self._link.scales.get(symbol)) is None:
+            scale = self._link.scale(symbol)
+        if not scale and price < MARKET_PRICE:
+            return price
         units, rest = (price * 10**scale, 0) if scale >= 0 else divmod(price, 10**-scale)
         if rest or units >= MARKET_PRICE:
             raise ValueError(f"{price} has more decimals or digits than a price of {symbol}")
         return int(units)
 
     def _in_feed_unit(self, answer: _Priced, symbol: str) -> _Priced:
-        scale = self._link.known_scale(symbol)
+        scale = self._link.scales.get(symbol)
         return answer._replace(price=to_feed(answer.price, scale)) if scale else answer
 
     def _learn_in_replay(self, message: bytes) -> ouch.Message:
@@ -838,8 +856,9 @@ class Venue:
             self.orders[it.number] = order
             _learn_terms(order, it.time, message)
         asked = order.price if order._request else it.price
-        order.price, order.reference = None if it.price == MARKET_PRICE else it.price, it.reference
-        if (old := self.orders.get(getattr(it, "original", 0))) and old is not order:
+        order.price = None if it.price == MARKET_PRICE else it.price
+        order.reference = it.reference
+        if type(it) is ouch.Replaced and (old := self.orders.get(it.original)) and old is not order:
             order.filled = old.filled
             order._value = old._value
             old._successor = None
