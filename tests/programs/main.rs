@@ -13,6 +13,7 @@ mod readme;
 mod recorded_trades;
 mod replay;
 mod sandbox;
+mod scenarios;
 mod simulation;
 mod strategies;
 mod terminal;
