@@ -90,8 +90,7 @@ impl Book {
 #[derive(Debug, Default)]
 pub(super) struct Books {
     orders: BookBuilder,
-    /// By stock locate code.
-    books: Vec<Option<Book>>,
+    by_locate: Vec<Option<Book>>,
     locates: HashMap<Symbol, u16>,
 }
 
@@ -99,7 +98,7 @@ impl Books {
     pub(super) fn apply(&mut self, message: &[u8]) {
         let Ok(message) = Message::parse(message) else { return };
         let is_execution = matches!(message, Message::OrderExecuted(_));
-        let books = &mut self.books;
+        let books = &mut self.by_locate;
         self.orders.apply_parsed(message, |change| {
             let Some(Some(book)) = books.get_mut(usize::from(change.locate)) else { return };
             book.change(change);
@@ -132,9 +131,9 @@ impl Books {
             return;
         }
         let at = usize::from(locate);
-        self.books.resize(self.books.len().max(at + 1), None);
+        self.by_locate.resize(self.by_locate.len().max(at + 1), None);
         let state = TradingState::Trading;
-        self.books[at] =
+        self.by_locate[at] =
             Some(Book { symbol, bids: Vec::new(), asks: Vec::new(), last: None, state, lot });
     }
 
@@ -145,11 +144,11 @@ impl Books {
     }
 
     fn at_mut(&mut self, locate: u16) -> Option<&mut Book> {
-        self.books.get_mut(usize::from(locate))?.as_mut()
+        self.by_locate.get_mut(usize::from(locate))?.as_mut()
     }
 
     pub(super) fn at(&self, locate: u16) -> Option<&Book> {
-        self.books.get(usize::from(locate))?.as_ref()
+        self.by_locate.get(usize::from(locate))?.as_ref()
     }
 
     pub(super) fn of(&self, symbol: Symbol) -> Option<&Book> {
@@ -157,7 +156,7 @@ impl Books {
     }
 
     pub(super) fn all(&self) -> impl Iterator<Item = &Book> {
-        self.books.iter().flatten()
+        self.by_locate.iter().flatten()
     }
 
     pub(super) fn has_order(&self, reference: OrderRef) -> bool {
