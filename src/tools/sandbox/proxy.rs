@@ -71,7 +71,7 @@ impl Connections {
         let mut closing = Vec::new();
         for (_, (_, client)) in self.state().open.extract_if(|_, (name, _)| is_chosen(name)) {
             let _broken_already = SockRef::from(&*client).set_linger(Some(Duration::ZERO));
-            // This ends the thread that reads the socket, and the last owner's drop sends the reset.
+            // This ends the thread that reads the socket. The last owner's drop sends the reset.
             let _broken_already = client.shutdown(Shutdown::Read);
             closing.push(Arc::downgrade(&client));
         }

@@ -74,7 +74,7 @@ impl Driver {
                 self.clients.insert(name.to_owned(), client);
             }
             "watch" => {
-                self.copies = Some(DropCopy::connect(&Settings::default().user(words.0[0]))?)
+                self.copies = Some(DropCopy::connect(&Settings::default().user(words.0[0]))?);
             }
             "fill" => return next_fill(self.copies.as_mut().unwrap(), symbol(words.0[0])),
             "leave" => *self = Self::default(),
@@ -145,7 +145,7 @@ impl Client {
             let name = named.map_or("?", |(name, _)| name);
             self.heard.push(match event {
                 Event::Timer => return Ok(()),
-                Event::Feed(_) => continue,
+                Event::Feed(_) | Event::Other => continue,
                 Event::Accepted(it) => {
                     format!("accepted {name} {} at {}", it.shares, show(it.price))
                 }
@@ -163,7 +163,6 @@ impl Client {
                 Event::CancelRejected { .. } => format!("cancel-rejected {name}"),
                 Event::MassCanceled { .. } => "mass-canceled".to_owned(),
                 Event::BrokenTrade { .. } => format!("broken {name}"),
-                Event::Other => continue,
                 other => format!("{other:?}"),
             });
         }

@@ -94,7 +94,7 @@ class Live:
         inbox = session.inbox
         backlog = self._backlog
         has_message = self._scales.has_message
-        # Whether a mark was sent for the first timer. That of a `reduce` may precede other requests.
+        # Whether a mark was sent for the first timer. Requests may follow that of a `reduce`.
         is_marked = False
         while not session.has_ended or inbox:
             session.poll()

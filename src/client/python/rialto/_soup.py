@@ -1,7 +1,7 @@
 """A SoupBinTCP connection. A lost one raises OSError.
 
-`queue`, `send`, `flush`, `read` and `keep_alive` never wait, so they may run under the venue's lock.
-The methods that wait are for a connection that no other thread knows yet.
+`queue`, `send`, `flush`, `read` and `keep_alive` never wait, so they may run under the venue's
+lock. The methods that wait are for a connection that no other thread knows yet.
 """
 
 import socket
