@@ -3,14 +3,17 @@
 
 mod archive;
 mod checkout;
+mod client_memory;
 mod demo;
 mod feed_files;
+mod host_names;
 mod live_strategies;
 mod order_terms;
 mod readme;
 mod recorded_trades;
 mod replay;
 mod sandbox;
+mod scenarios;
 mod simulation;
 mod strategies;
 mod terminal;

@@ -1,18 +1,19 @@
 """The link to a live venue: puts its answers, its feed and the timers in order.
 
-`items`, `send` and `known_scale` run under the guard, and never wait. `wait`, `deliver`, `scale`,
+`items`, `send` and `mark` run under the guard, and never wait. `wait`, `deliver`, `scale`,
 `settle` and `close` wait for the network, so their callers must not hold the lock.
 """
 
 import logging
 import time
 from collections.abc import Callable, Iterator
+from threading import get_ident
 
 from ._backlog import BACKLOG_MAX, Backlog
 from ._credentials import Credentials, Source
 from ._errors import CLOSED, RialtoError
-from ._events import Guard, T
-from ._lockstep import END, FEED, IDLE, OUCH, TIMER, Item, Timers
+from ._events import Guard
+from ._lockstep import END, FEED, IDLE, MARKED, OUCH, TIMER, Item, Timers
 from ._scales import Scales, question, symbol_of
 from ._session import POLL_SECONDS
 from ._trading import Trading
@@ -24,8 +25,6 @@ CLOSE_SECONDS = 1
 MISSED_NANOS = 50_000_000
 # How long the strategy works on the backlog before the sockets are read again.
 TURN_NANOS = 1_000_000
-# Datagrams that are read in one turn.
-READS_MAX = 1024
 
 
 class Live:
@@ -37,6 +36,7 @@ class Live:
         unanswered: Callable[[], list[bytes]],
         guard: Guard,
         parked: bool,
+        has_feed: bool,
     ) -> None:
         given = Credentials(source)
         user = user or given.text("ouch", "user")
@@ -44,16 +44,21 @@ class Live:
         # Whether the last `send`, or `close`, has found no request waiting. After `close` the
         # socket may then hold only the logout.
         self._has_sent_all = False
+        # The threads whose requests wait in order to leave together.
+        self.batchers: set[int] = set()
+        # Whether `items` owes a MARKED.
+        self._owes_marked = False
         self.session = Trading(given, user, patience, guard, parked, unanswered)
         self._scales = Scales(given, self.session)
+        # How many more decimals a symbol's prices have in OUCH than in the feed, as far as known.
+        self.scales = self._scales.by_symbol
         self.history = list(self.session.inbox)
         self.session.inbox.clear()
         self.start = int.from_bytes(self.history[-1][1:9], "big")
         self._offset = self.start - time.monotonic_ns()
-        # There is no feed between two days.
-        self.feed = None if parked else self._join_feed(source, patience)
+        self.feed = self._join_feed(source, patience) if has_feed else None
         self._backlog = Backlog(self.feed._checkpoint if self.feed else (0, 0.0))
-        self._backlog.is_complete = parked
+        self._backlog.is_complete = not has_feed
         for symbol in filter(None, map(symbol_of, self.history)):
             if question(symbol) not in self.session.answers:
                 self.scale(symbol)
@@ -72,24 +77,12 @@ class Live:
     def age(self) -> float:
         return self._backlog.age(time.monotonic())
 
-    def watched(self, steps: Iterator[T]) -> Iterator[T]:
-        """Checks the age before each event and each wait."""
-        for step in steps:
-            self._backlog.watch(time.monotonic())
-            yield step
-
     def _read_feed(self) -> None:
         """Reads ahead of the strategy, because only an empty socket dates the next datagram."""
         feed, backlog = self.feed, self._backlog
-        if not feed:
-            return
-        for _ in range(READS_MAX):
-            if len(backlog.messages) >= BACKLOG_MAX:
-                return
+        if feed and not feed.has_ended and len(backlog.messages) < BACKLOG_MAX:
             backlog.add(feed.poll(), feed._checkpoint)
             backlog.is_complete = feed.has_ended
-            if feed._is_drained or feed.has_ended:
-                return
 
     def _holds_timer(self, due: int) -> bool:
         seconds = (due - self._offset) / 1e9
@@ -98,44 +91,65 @@ class Live:
 
     def items(self, timers: Timers) -> Iterator[Item]:
         session = self.session
-        while not session.has_ended or session.inbox:
-            was_marked = session.marks > 0
+        inbox = session.inbox
+        backlog = self._backlog
+        has_message = self._scales.has_message
+        # Whether a mark was sent for the first timer. Requests may follow that of a `reduce`.
+        is_marked = False
+        while not session.has_ended or inbox:
             session.poll()
-            while self._scales.has_message():
-                yield OUCH, self.now(), session.inbox.popleft()
-            if session.deadline is None and not (session.has_ended or session.inbox):
+            backlog.watch(time.monotonic())
+            now = self.now()
+            while inbox and has_message():
+                yield OUCH, now, inbox.popleft()
+                now = self._offset + time.monotonic_ns()
+            if self._owes_marked and not (session.marks or session.deadline or inbox):
+                self._owes_marked = False
+                yield MARKED, now, b""
+            if session.soup.unsent:
+                session.flush()
+            if session.deadline is None and not (session.has_ended or inbox):
                 self._read_feed()
-                late = self.now() - timers[0][0] if timers else -1
+                was_marked = is_marked and not session.marks
+                is_marked = is_marked and not was_marked
+                now = self.now()
+                late = now - timers[0][0] if timers else -1
                 if late >= 0 and not session.marks and not self._holds_timer(timers[0][0]):
                     # A timer waits for the answers to all that was sent before it. If it was
                     # missed, fills of resting orders may be on their way too.
                     if was_marked or (late < MISSED_NANOS and not session.unanswered()):
-                        self._backlog.fired_at = time.monotonic()
-                        yield TIMER, self.now(), b""
+                        backlog.fired_at = time.monotonic()
+                        yield TIMER, now, b""
+                        now = self.now()
                     else:
                         session.mark()
-                now = self.now()
+                        is_marked = True
                 end = now + TURN_NANOS
-                while self._backlog.messages and now < end:
-                    yield FEED, now, self._backlog.pop()
-                    now = self.now()
+                while backlog.messages and now < end:
+                    yield FEED, now, backlog.pop()
+                    now = self._offset + time.monotonic_ns()
             yield IDLE, 0, b""
         yield from self._last_items()
 
     def wait(self, timers: Timers) -> None:
-        """Until `items` may have more. It tears nothing, so it can be interrupted."""
+        """Until `items` may have more. It tears nothing, so it can be interrupted.
+
+        It reads without the lock, and a stale value only changes the length of this wait.
+        """
         session = self.session
         seconds = POLL_SECONDS
-        with self._guard:
-            if self._scales.has_message():
-                return
-            # The feed rests while the session catches up, or an answer waits for its decimals.
-            reads_feed = session.has_ended or (session.deadline is None and not session.inbox)
-            if reads_feed and self._backlog.messages:
-                return
-            if reads_feed and timers and not (session.marks or session.has_ended):
-                seconds = min(seconds, max(timers[0][0] - self.now(), 0) / 1e9)
-        session.wait(seconds, self.feed.sockets if self.feed and reads_feed else ())
+        if session.inbox:
+            with self._guard:
+                if self._scales.has_message():
+                    return
+        # The feed rests while the session catches up, or an answer waits for its decimals.
+        reads_feed = session.has_ended or (session.deadline is None and not session.inbox)
+        if reads_feed and self._backlog.messages:
+            return
+        if reads_feed and not (session.marks or session.has_ended):
+            for due, _, _ in timers[:1]:
+                seconds = min(seconds, max(due - self.now(), 0) / 1e9)
+        session.wait(seconds, self.feed._awaited() if self.feed and reads_feed else ())
 
     def _last_items(self) -> Iterator[Item]:
         """The feed may lag behind OUCH, and its end has the closing auction."""
@@ -146,6 +160,7 @@ class Live:
             except RialtoError:
                 has_failed = True
             while self._backlog.messages:
+                self._backlog.watch(time.monotonic())
                 yield FEED, self.now(), self._backlog.pop()
                 heard = time.monotonic()
             if has_failed or self._backlog.is_complete or time.monotonic() > heard + CLOSE_SECONDS:
@@ -154,11 +169,22 @@ class Live:
         yield END, self.now(), b""
 
     def send(self, _time: int, message: bytes) -> None:
-        self.session.send(message)
+        self.session.queue(message)
+        if self.batchers and get_ident() in self.batchers:
+            self._has_sent_all = False
+        else:
+            self.session.flush()
+            self._has_sent_all = not self.session.is_sending()
+
+    def mark(self, _time: int) -> None:
+        self._owes_marked = True
+        self.session.mark()
         self._has_sent_all = not self.session.is_sending()
 
     def deliver(self) -> None:
         """Waits until the socket has all requests, so they leave even if nobody iterates."""
+        if self.batchers and get_ident() in self.batchers:
+            return
         while not self._has_sent_all:
             # The plain lock, because a request that has left is no error after a failure or close.
             with self._guard.lock:
@@ -170,12 +196,8 @@ class Live:
                     return
             self.session.wait()
 
-    def known_scale(self, symbol: str) -> int:
-        """As `scale`, for the symbol of a message that `items` or `settle` has passed on."""
-        return self._scales.by_symbol.get(symbol.rstrip(), 0)
-
     def scale(self, symbol: str) -> int:
-        """How many more decimals the symbol's prices have in OUCH than in the feed."""
+        """The symbol's entry of `scales`, for which it asks if necessary; 0 if it is not listed."""
         symbol = symbol.rstrip()
         if symbol in self._scales.by_symbol:
             return self._scales.by_symbol[symbol]
@@ -186,7 +208,7 @@ class Live:
             with self._guard:
                 self.session.poll()
                 if self._scales.request(symbol):
-                    return self.known_scale(symbol)
+                    return self.scales.get(symbol, 0)
             self.session.wait()
 
     def settle(self, learn: Callable[[bytes], None], may_trade: Callable[[], bool]) -> None:

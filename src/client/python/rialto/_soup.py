@@ -1,7 +1,7 @@
 """A SoupBinTCP connection. A lost one raises OSError.
 
-`send`, `read` and `keep_alive` never wait, so they may run under the venue's lock. The methods that
-wait are for a connection that no other thread knows yet.
+`queue`, `send`, `flush`, `read` and `keep_alive` never wait, so they may run under the venue's
+lock. The methods that wait are for a connection that no other thread knows yet.
 """
 
 import socket
@@ -20,6 +20,19 @@ SILENCE_SECONDS = 5
 # The time for a login at one of several addresses. After the silence of a dead leader, a further
 # dead host must still leave time to reach the new leader within a port's grace period of 10 s.
 TURN_SECONDS = 3
+# The venue may end a session that has sent nothing for so long.
+TIMEOUT_SECONDS = 15
+READ_BYTES = 1 << 16
+# The types of packets.
+SEQUENCED, _HEARTBEAT = b"SH"
+
+
+class Closed(ConnectionError):
+    """The venue has closed the connection in order, not by a reset."""
+
+
+class NoSession(ConnectionError):
+    """The leader has refused a login whose secret is right."""
 
 
 def login_seconds(addresses: Sized) -> float:
@@ -45,7 +58,11 @@ class Soup:
         self._sequence = sequence
         self._rest = b""
         self._heard = self._sent = time.monotonic()
+        # When the program last sent a packet after a pause in which the session may have timed out.
+        self._woken = float("-inf")
         try:
+            # The host behind a name may change, so this is its number.
+            self.peer: Address = self.socket.getpeername()[:2]
             self.socket.setblocking(False)
             self.socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
             self.send(f"L{user:6}{secret:10}{session:10}{sequence:20}".encode())
@@ -57,21 +74,30 @@ class Soup:
             if answer == b"JA":
                 raise RialtoError(f"login refused: the user {user} is unknown, or its secret wrong")
             if answer[:1] != b"A":
-                raise ConnectionError(
-                    "login refused: no trading day is open, or the session is over"
-                )
+                raise NoSession("login refused: no trading day is open, or the session is over")
         except BaseException:
             self.socket.close()
             raise
         self.session = answer[1:11].decode()
 
-    def send(self, packet: bytes) -> None:
+    def queue(self, packet: bytes) -> None:
         if not self.unsent:
-            self._sent = time.monotonic()
+            now = time.monotonic()
+            if now > self._sent + TIMEOUT_SECONDS:
+                self._woken = now
+            self._sent = now
         self.unsent += len(packet).to_bytes(2, "big") + packet
-        self._flush()
 
-    def _flush(self) -> None:
+    def send(self, packet: bytes) -> None:
+        self.queue(packet)
+        self.flush()
+
+    def may_have_timed_out(self) -> bool:
+        """Whether a pause of the program explains why the venue has closed the connection."""
+        now = time.monotonic()
+        return now > self._sent + TIMEOUT_SECONDS or now < self._woken + TIMEOUT_SECONDS
+
+    def flush(self) -> None:
         if self.unsent:
             try:
                 del self.unsent[: self.socket.send(self.unsent)]
@@ -79,28 +105,31 @@ class Soup:
                 return
             self._sent = time.monotonic()
 
-    def read(self) -> bool:
-        """Adds the whole packets that have arrived to `packets`. False if no byte has arrived."""
+    def read(self) -> int:
+        """Adds the whole packets that have arrived to `packets`. Returns the count of new bytes."""
         try:
-            new = self.socket.recv(1 << 16)
+            new = self.socket.recv(READ_BYTES)
         except BlockingIOError:
-            return False
+            return 0
         if not new:
-            raise ConnectionError("the venue closed the connection")
-        data, at, self._heard = self._rest + new, 0, time.monotonic()
-        while (end := at + 2 + int.from_bytes(data[at : at + 2], "big")) <= len(data):
-            packet = data[at + 2 : end]
-            if packet[:1] == b"S":
+            raise Closed("the venue closed the connection")
+        self._heard = time.monotonic()
+        data = self._rest + new
+        size = len(data)
+        at = 0
+        while at + 2 < size and (end := at + 2 + (data[at] << 8 | data[at + 1])) <= size:
+            kind = data[at + 2]
+            if kind == SEQUENCED:
                 self._sequence += 1
-            if packet != b"H":
-                self.packets.append(packet)
+            if kind != _HEARTBEAT:
+                self.packets.append(data[at + 2 : end])
             at = end
         self._rest = data[at:]
-        return True
+        return len(new)
 
     def keep_alive(self) -> None:
         """Sends what is left, or else a heartbeat if one is due."""
-        self._flush()
+        self.flush()
         now = time.monotonic()
         if now > self._heard + SILENCE_SECONDS:
             raise TimeoutError(f"the venue is silent for {SILENCE_SECONDS} s")
@@ -141,7 +170,7 @@ class Soup:
             end = time.monotonic() + 1
             while (left := end - time.monotonic()) > 0:
                 wait_for([self.socket], left, [self.socket] if self.unsent else [])
-                self._flush()
+                self.flush()
                 self.read()
 
 

@@ -6,16 +6,16 @@
 
 use std::collections::HashMap;
 use std::io::{ErrorKind, Write};
-use std::sync::mpsc::{Receiver, TryRecvError};
+use std::sync::mpsc::{Receiver, RecvTimeoutError, TryRecvError};
 use std::time::{Duration, Instant};
 
 use rialto_client::{ClientError, SessionClient};
 use rialto_protocol::types::{
-    ClientOrderId, Conditions, DisconnectPolicy, Price, Quantity, Side, Symbol, UserRefNum,
+    ClientOrderId, Conditions, DisconnectPolicy, Nanos, Price, Quantity, Side, Symbol, UserRefNum,
 };
 use rialto_protocol::wire::ouch::{
     AccountQuery, Cancel, ENTER_BYTES_MAX, Enter, EntrySwitch, MassCancel, Modify, Options,
-    Outbound, PRICE_DECIMALS_BYTES, emit_enter_of, emit_enter_with, emit_replace_with,
+    Outbound, PRICE_DECIMALS_BYTES, Replace, emit_enter_of, emit_enter_with, emit_replace_with,
 };
 use rialto_runtime::agent::StopFlag;
 
@@ -38,9 +38,10 @@ const ANSWER_TIMEOUT: Duration = Duration::from_secs(10);
 const REPEAT_INTERVAL: Duration = Duration::from_secs(1);
 /// After this time without an answer the client finds out whether the exchange ignored a request.
 const SILENCE: Duration = Duration::from_secs(1);
-/// If standard output is closed or the session has ended, the client ends when no line has arrived
-/// for this time.
+/// If standard output is closed, the client ends when no line has arrived for this time.
 const LAST_LINES: Duration = Duration::from_millis(300);
+/// After the session's end, a pipe that has not ended within this time counts as still open.
+const PIPE_END: Duration = Duration::from_secs(2);
 /// Decimals of prices, if neither the user nor the exchange tells their number.
 const DECIMALS: u8 = 4;
 
@@ -169,7 +170,7 @@ impl<'a, W: Write> Terminal<'a, W> {
             match lines.try_recv() {
                 Ok(Err(why)) if is_person => self.refuse(&why)?,
                 Ok(Err(why)) => return Ok(Some(why)),
-                Ok(Ok(line)) if line.action == Action::Quit => break,
+                Ok(Ok(line)) if line.action == Action::Quit => return Ok(None),
                 Ok(Ok(line)) => {
                     heard_at = Instant::now();
                     match self.act(line.action)? {
@@ -180,7 +181,7 @@ impl<'a, W: Write> Terminal<'a, W> {
                     // A file always has a next line, and its answers must not wait for its end.
                     self.listen(Duration::ZERO, stop)?;
                 }
-                Err(TryRecvError::Disconnected) => break,
+                Err(TryRecvError::Disconnected) => return Ok(None),
                 Err(TryRecvError::Empty) if self.is_unread && heard_at.elapsed() > LAST_LINES => {
                     break;
                 }
@@ -193,12 +194,16 @@ impl<'a, W: Write> Terminal<'a, W> {
             }
         }
         if self.is_over && !is_person {
-            match lines.recv_timeout(LAST_LINES) {
+            match lines.recv_timeout(PIPE_END) {
                 Ok(Err(why)) => return Ok(Some(why)),
                 Ok(Ok(Line { text, action, .. })) if action != Action::Quit => {
                     self.refuse(&format!("the session has ended: not sent from {text:?} on"))?;
                 }
-                _ => {}
+                // The writer of the pipe may send further lines, and must learn that nobody reads.
+                Err(RecvTimeoutError::Timeout) => {
+                    return Ok(Some("the session has ended before the input".to_owned()));
+                }
+                Ok(Ok(_)) | Err(RecvTimeoutError::Disconnected) => {}
             }
         }
         Ok(None)
@@ -246,11 +251,11 @@ impl<'a, W: Write> Terminal<'a, W> {
     }
 
     fn take(&mut self, sequence: u64, message: &[u8]) -> Result<(), CliError> {
+        self.orders.learn(message);
         let message = match Outbound::parse(message) {
             Ok(message) => message,
             Err(error) => return self.print(&format!("{sequence} {error}")),
         };
-        self.orders.learn(&message);
         if let Outbound::Accepted(accepted, _) = &message
             && let Some(symbol) = self.assumed.remove(&UserRefNum(accepted.user_ref_num.get()))
         {
@@ -440,14 +445,14 @@ impl<'a, W: Write> Terminal<'a, W> {
             Some(Ok((price, _))) => price,
             Some(Err(reason)) => return Ok(Err(reason)),
         };
-        let now = if order.expires() { self.exchange_time()? } else { 0 };
+        let now = if order.terms.expires_at.is_some() { self.exchange_time()? } else { 0 };
         let number = self.take_ref()?;
         let id = shown(client_order_id);
         self.note(&format!("replace ref {original} by ref {number}{id}"))?;
-        let numbers = (original, number);
-        let (replace, options) = order.replacement(numbers, quantity, price, now);
-        let options = Options { client_order_id, ..options };
-        let message = match order.conditions {
+        let mut replace = Replace::new(original, number, quantity, price);
+        let options =
+            Options { client_order_id, ..order.terms.repeat_in(&mut replace, Nanos(now)) };
+        let message = match order.terms.conditions {
             Conditions::NONE => emitted(|out| replace.emit(&options, out)),
             conditions => emitted(|out| emit_replace_with(&replace, &options, conditions, out)),
         };
