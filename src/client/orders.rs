@@ -270,16 +270,14 @@ impl Orders {
         let mut event = answer.event;
         let Some(number) = event.number() else { return event };
         let name = Name { channel: answer.options.user_ref_idx, number };
-        let (first, symbol) = match event {
-            Event::BrokenTrade { match_number, .. }
-            | Event::TradeCorrection(Fill { match_number, .. }) => {
-                let Some(trade) = self.trades.get(&(name, match_number)) else { return event };
-                (trade.first.number, trade.symbol)
-            }
-            _ => match self.get(name) {
-                Some(chain) => (chain.order.number, chain.order.symbol),
-                None => return event,
-            },
+        let (first, symbol) = if let Event::BrokenTrade { match_number, .. }
+        | Event::TradeCorrection(Fill { match_number, .. }) = event
+        {
+            let Some(trade) = self.trades.get(&(name, match_number)) else { return event };
+            (trade.first.number, trade.symbol)
+        } else {
+            let Some(chain) = self.get(name) else { return event };
+            (chain.order.number, chain.order.symbol)
         };
         event.rescale(scale(symbol));
         if let Some(number) = event.number_mut() {
@@ -395,7 +393,15 @@ impl Orders {
                 chain.order.is_canceling = chain.is_cancel_pending;
                 self.answer_reduction(first);
             }
-            _ => {}
+            Event::Accepted(_)
+            | Event::Replaced { .. }
+            | Event::Rejected { .. }
+            | Event::BrokenTrade { .. }
+            | Event::TradeCorrection(_)
+            | Event::MassCanceled { .. }
+            | Event::Feed(_)
+            | Event::Timer
+            | Event::Other => {}
         }
     }
 

@@ -3,7 +3,7 @@
 
 use std::collections::HashMap;
 
-use rialto_client::{Event, Terms, Update};
+use rialto_client::{Acceptance, Event, Terms, Update};
 use rialto_protocol::types::{Price, Quantity, Symbol, UserRefNum};
 use rialto_protocol::wire::ouch::{Options, Outbound};
 
@@ -35,44 +35,43 @@ impl Orders {
             return;
         }
         let event = Update::Ouch(bytes).decode();
-        match event {
-            Event::Accepted(it) | Event::Replaced { order: it, .. } => {
-                let Some(terms) = Terms::of_answer(&message) else { return };
-                let open = if it.is_live { it.shares } else { Quantity::ZERO };
-                let is_canceled = !it.is_live;
-                let mut order =
-                    Order { symbol: it.symbol, price: it.price, open, is_canceled, terms };
-                if let Event::Replaced { original, .. } = event {
-                    self.lose(original, Quantity(u32::MAX), true);
-                }
-                // The exchange restates a triggered stop as the limit order in the book, but a
-                // replacement must repeat the terms that the owner gave.
-                if let Some(known) = self.known.get(&it.number)
-                    && known.terms.conditions.stop().is_some()
-                    && terms.conditions.stop().is_none()
-                {
-                    order.price = known.price;
-                    order.terms.conditions = known.terms.conditions;
-                }
-                self.known.insert(it.number, order);
-                self.last_ref = self.last_ref.max(Some(it.number));
-            }
-            Event::Rejected { number, .. } | Event::MassCanceled { number } => {
-                self.last_ref = self.last_ref.max(Some(number));
-            }
-            Event::Executed(fill) => self.lose(fill.number, fill.shares, false),
-            Event::Canceled { number, shares, .. } => self.lose(number, shares, true),
-            Event::Modified { number, shares, .. } => {
-                if let Some(order) = self.known.get_mut(&number) {
-                    order.open = shares;
-                }
-            }
-            _ => {
-                if let Outbound::EntryAnswer(answer, _) = message {
-                    self.last_ref = self.last_ref.max(Some(UserRefNum(answer.user_ref_num.get())));
-                }
-            }
+        if let Event::Replaced { original, .. } = event {
+            self.lose(original, Quantity(u32::MAX), true);
         }
+        if let Event::Accepted(order) | Event::Replaced { order, .. } = event
+            && let Some(terms) = Terms::of_answer(&message)
+        {
+            self.accept(&order, terms);
+        } else if let Event::Executed(fill) = event {
+            self.lose(fill.number, fill.shares, false);
+        } else if let Event::Canceled { number, shares, .. } = event {
+            self.lose(number, shares, true);
+        } else if let Event::Modified { number, shares, .. } = event
+            && let Some(order) = self.known.get_mut(&number)
+        {
+            order.open = shares;
+        } else if let Event::Rejected { number, .. } | Event::MassCanceled { number } = event {
+            self.last_ref = self.last_ref.max(Some(number));
+        } else if let Outbound::EntryAnswer(answer, _) = message {
+            self.last_ref = self.last_ref.max(Some(UserRefNum(answer.user_ref_num.get())));
+        }
+    }
+
+    fn accept(&mut self, accepted: &Acceptance, terms: Terms) {
+        let &Acceptance { number, symbol, price, shares, is_live, .. } = accepted;
+        let open = if is_live { shares } else { Quantity::ZERO };
+        let mut order = Order { symbol, price, open, is_canceled: !is_live, terms };
+        // The exchange restates a triggered stop as the limit order in the book, but a replacement
+        // must repeat the terms that the owner gave.
+        if let Some(known) = self.known.get(&number)
+            && known.terms.conditions.stop().is_some()
+            && terms.conditions.stop().is_none()
+        {
+            order.price = known.price;
+            order.terms.conditions = known.terms.conditions;
+        }
+        self.known.insert(number, order);
+        self.last_ref = self.last_ref.max(Some(number));
     }
 
     fn lose(&mut self, number: UserRefNum, shares: Quantity, is_canceled: bool) {
