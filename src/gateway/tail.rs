@@ -222,6 +222,11 @@ impl Core {
         if let Some(connection) = self.take_connection(slot) {
             debug!(peer = %connection.peer, reason = down.reason, "session ended by the engine");
             if self.leadership.serves() {
+                // A client cannot tell this close from that of a restart, after which it returns.
+                if down.reason == DownReason::Replaced.byte() {
+                    let why = "another program has logged in to the port";
+                    connection.socket.send_text(&why, transport);
+                }
                 self.close(connection.socket, transport);
             } else {
                 // The start of another node's term has ended the session, before this gateway was

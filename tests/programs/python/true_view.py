@@ -135,6 +135,15 @@ class TrueView(unittest.TestCase):
             order = second.enter("B", 100, "GLAS", ASK)
         self.assertEqual(order.filled, 100)
 
+    def test_a_program_that_is_replaced_during_a_long_pause_stays_away(self) -> None:
+        clock = time.monotonic
+        with rialto.connect() as second:
+            with mock.patch("time.monotonic", lambda: clock() + 20):
+                self.assertRaisesRegex(rialto.RialtoError, "another program", list, self.venue)
+            with self.assertNoLogs("rialto"):
+                order = second.enter("B", 100, "GLAS", ASK)
+                next(it for it in second if order.filled)
+
     def test_a_price_of_none_is_no_market_order(self) -> None:
         with self.assertRaisesRegex(ValueError, "rialto.MARKET"):
             self.venue.enter("B", 1, "GLAS", None)

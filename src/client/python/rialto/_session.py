@@ -14,28 +14,18 @@ from collections.abc import Sequence
 from contextlib import suppress
 from threading import get_ident
 
-from ._credentials import Address, Credentials, show
+from ._credentials import Credentials, show
 from ._errors import RialtoError
 from ._events import Guard
-from ._soup import (
-    READ_BYTES,
-    SEQUENCED,
-    SILENCE_SECONDS,
-    TURN_SECONDS,
-    Closed,
-    NoSession,
-    Soup,
-    login_seconds,
-    values_of,
-)
+from ._soup import READ_BYTES, SEQUENCED, SILENCE_SECONDS, Soup, login_seconds, values_of
 from ._wait import wait_for
 
 # The pauses of one round through all addresses.
 RETRY_SECONDS = 0.25
 # The session that reaches the orders of the last day until the next one starts.
 PARKED = "PARKED"
-# The session that a leader refuses at once, without ending the one that the port has.
-PROBE = "PROBE"
+# The debug packet that precedes the close after another login to the port.
+_REPLACED = b"+another program has logged in to the port"
 # The longest wait. A thread learns within this time what another has read, scheduled or closed.
 POLL_SECONDS = 0.02
 _READS_MAX = 64
@@ -63,8 +53,7 @@ class Session:
         self._sequence = 1
         # The thread that is logging in again.
         self._dialer: int | None = None
-        # The host that may have ended the session on purpose, until it has been probed.
-        self._closer: Address | None = None
+        self._is_replaced = False
         # The answers to questions, and when the open ones were sent.
         self.answers: dict[str, dict[str, str]] = {}
         self._questions: dict[str, float] = {}
@@ -110,6 +99,8 @@ class Session:
                 self._take_account_answer(packet[1:])
             else:
                 self.inbox.append(packet[1:])
+        elif packet.startswith(_REPLACED):
+            self._is_replaced = True
         elif packet[:1] == b"+":
             self._take_answer(packet)
         elif packet == b"Z":
@@ -137,23 +128,7 @@ class Session:
         with suppress(OSError):
             while self.soup.read():
                 pass
-        # A lost line or a change of leader ends in a reset or in silence.
-        is_suspect = (
-            isinstance(why, (Closed, BrokenPipeError)) and not self.soup.may_have_timed_out()
-        )
         self._lose(why)
-        if is_suspect:
-            # At once, because a service address may soon lead to the next leader.
-            self._closer = self.soup.peer
-            self.retry = 0.0
-
-    def _still_leads(self, host: Address) -> bool:
-        """A host that is stopped or killed also closes in order, but then answers no login."""
-        try:
-            Soup(host, self._login, PROBE, 0, TURN_SECONDS).socket.close()
-        except OSError as why:
-            return isinstance(why, NoSession)
-        return True
 
     def _lose(self, why: OSError) -> None:
         self._take_all()
@@ -165,6 +140,9 @@ class Session:
         self.retry = now + RETRY_SECONDS / len(self._addresses)
         if self.has_ended:
             return
+        if self._is_replaced:
+            # A login would throw out the program that has taken the port.
+            raise self._replaced()
         if self.deadline is None:
             logging.getLogger("rialto").warning("OUCH: %s; reconnecting", why)
             self.deadline = now + self.patience
@@ -181,20 +159,13 @@ class Session:
                     return
                 self._dialer = get_ident()
                 lost = self.soup
-            is_replaced = False
             try:
-                # A login would throw out the program that has taken the port.
-                is_replaced = self._closer is not None and self._still_leads(self._closer)
-                if not is_replaced:
-                    self._closer = None
-                    soup = self._dial(lost.session)
-                    if soup.session == lost.session:
-                        soup.catch_up()
+                soup = self._dial(lost.session)
+                if soup.session == lost.session:
+                    soup.catch_up()
             except (OSError, RialtoError) as why:
                 failure = why
             with self._guard:
-                if is_replaced:
-                    raise self._replaced()
                 # A signal handler that trades may have reconnected meanwhile.
                 if self.soup is lost:
                     self._resume(soup, failure)
@@ -206,7 +177,8 @@ class Session:
 
     def _is_retry_due(self) -> bool:
         retry = self.retry
-        return retry is not None and time.monotonic() >= retry and not self.has_ended
+        is_over = self.has_ended or self._is_replaced
+        return retry is not None and time.monotonic() >= retry and not is_over
 
     def _resume(self, soup: Soup | None, failure: OSError | RialtoError | None) -> None:
         """Takes over a new connection, even one that has failed while it caught up."""
@@ -237,8 +209,8 @@ class Session:
 
     def _replaced(self) -> RialtoError:
         return self.error(
-            f"another program has logged in as {self._login[0]}, or the venue has ended the "
-            "session; give each program a port of its own"
+            f"another program has logged in as {self._login[0]}; give each a port of its own, "
+            "with connect(user=...)"
         )
 
     def poll(self) -> None:

@@ -20,19 +20,9 @@ SILENCE_SECONDS = 5
 # The time for a login at one of several addresses. After the silence of a dead leader, a further
 # dead host must still leave time to reach the new leader within a port's grace period of 10 s.
 TURN_SECONDS = 3
-# The venue may end a session that has sent nothing for so long.
-TIMEOUT_SECONDS = 15
 READ_BYTES = 1 << 16
 # The types of packets.
 SEQUENCED, _HEARTBEAT = b"SH"
-
-
-class Closed(ConnectionError):
-    """The venue has closed the connection in order, not by a reset."""
-
-
-class NoSession(ConnectionError):
-    """The leader has refused a login whose secret is right."""
 
 
 def login_seconds(addresses: Sized) -> float:
@@ -58,11 +48,7 @@ class Soup:
         self._sequence = sequence
         self._rest = b""
         self._heard = self._sent = time.monotonic()
-        # When the program last sent a packet after a pause in which the session may have timed out.
-        self._woken = float("-inf")
         try:
-            # The host behind a name may change, so this is its number.
-            self.peer: Address = self.socket.getpeername()[:2]
             self.socket.setblocking(False)
             self.socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
             self.send(f"L{user:6}{secret:10}{session:10}{sequence:20}".encode())
@@ -74,7 +60,9 @@ class Soup:
             if answer == b"JA":
                 raise RialtoError(f"login refused: the user {user} is unknown, or its secret wrong")
             if answer[:1] != b"A":
-                raise NoSession("login refused: no trading day is open, or the session is over")
+                raise ConnectionError(
+                    "login refused: no trading day is open, or the session is over"
+                )
         except BaseException:
             self.socket.close()
             raise
@@ -82,20 +70,12 @@ class Soup:
 
     def queue(self, packet: bytes) -> None:
         if not self.unsent:
-            now = time.monotonic()
-            if now > self._sent + TIMEOUT_SECONDS:
-                self._woken = now
-            self._sent = now
+            self._sent = time.monotonic()
         self.unsent += len(packet).to_bytes(2, "big") + packet
 
     def send(self, packet: bytes) -> None:
         self.queue(packet)
         self.flush()
-
-    def may_have_timed_out(self) -> bool:
-        """Whether a pause of the program explains why the venue has closed the connection."""
-        now = time.monotonic()
-        return now > self._sent + TIMEOUT_SECONDS or now < self._woken + TIMEOUT_SECONDS
 
     def flush(self) -> None:
         if self.unsent:
@@ -112,7 +92,7 @@ class Soup:
         except BlockingIOError:
             return 0
         if not new:
-            raise Closed("the venue closed the connection")
+            raise ConnectionError("the venue closed the connection")
         self._heard = time.monotonic()
         data = self._rest + new
         size = len(data)
