@@ -12,8 +12,8 @@ use rialto_protocol::wire::ufo::UfoError;
 pub enum ClientError {
     /// The connection could not be made.
     #[error(
-        "cannot connect to {address}: {source}; is the node running, and is this its order-entry \
-         address?"
+        "cannot connect to {address}: {source}; the node there does not run or does not lead, or \
+         this is not its order-entry address"
     )]
     Connect {
         /// Address of the exchange.

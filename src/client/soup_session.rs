@@ -173,7 +173,7 @@ impl SoupSession {
                 // A lost line or a change of leader ends in a reset or in silence. A host that is
                 // stopped or killed closes in order too, but then answers no login.
                 let is_orderly = is_end_of_connection(&error) && !self.connection.was_reset();
-                if is_orderly && (self.connection.remark().is_some() || hosts.still_leads()) {
+                if self.connection.remark().is_some() || is_orderly && hosts.still_leads() {
                     return Err(ClientError::Closed);
                 }
                 hosts.pass_turn();
