@@ -83,16 +83,28 @@ impl Hosts {
 
     /// For a cluster without a service address, lines that say which lists brokers need.
     #[must_use]
-    pub fn lists_of_brokers(&self, venue: &Venue) -> Option<String> {
-        let list = |at| self.for_brokers(venue, venue.public(at));
-        venue.needs_list_of_hosts().then(|| {
-            format!(
-                "brokers try each of these addresses:\n  OUCH  {}\n  FIX   {}\n  API   {}",
-                list(Endpoint::OrderEntry),
-                list(Endpoint::Fix),
-                list(Endpoint::Api)
-            )
-        })
+    pub fn lists_of_brokers(&self, config: &Config) -> Option<String> {
+        let venue = config.venue().filter(|venue| venue.needs_list_of_hosts())?;
+        let recovery = config.recovery();
+        let on_host = |at: SocketAddrV4| {
+            if at.ip().is_unspecified() {
+                SocketAddrV4::new(venue.host_address, at.port())
+            } else {
+                at
+            }
+        };
+        let endpoints = [
+            ("OUCH", Some(venue.public(Endpoint::OrderEntry))),
+            ("UFO", config.public_ufo()),
+            ("recovery", recovery.and_then(|it| it.requests).map(on_host)),
+            ("snapshots", recovery.and_then(|it| it.snapshots).map(on_host)),
+            ("FIX", Some(venue.public(Endpoint::Fix))),
+            ("API", Some(venue.public(Endpoint::Api))),
+        ];
+        let lines = endpoints.into_iter().filter_map(|(name, at)| {
+            Some(format!("\n  {name:<10}{}", self.for_brokers(venue, at?)))
+        });
+        Some(format!("brokers try each of these addresses:{}", lines.collect::<String>()))
     }
 
     /// The number of voters that a leader needs before it serves.

@@ -356,7 +356,7 @@ fn status(config: &Config, as_json: bool) -> Result<(), CliError> {
 fn print_addresses(config: &Config, hosts: &Hosts) {
     let addresses: Vec<_> = hosts.all().map(|(host, at, _)| format!("{host}@{at}")).collect();
     println!("addresses: {}", addresses.join(", "));
-    if let Some(lists) = config.venue().and_then(|venue| hosts.lists_of_brokers(venue)) {
+    if let Some(lists) = hosts.lists_of_brokers(config) {
         println!("{lists}");
     }
 }

@@ -102,7 +102,7 @@ pub(crate) fn run(Args { address, token, place }: &Args) -> Result<(), Failure> 
     let commands = if votes { place.next_commands() } else { place.observer_command() };
     commands.lines().for_each(|line| println!("    {line}"));
     let hosts = Hosts::configured(&config);
-    if let Some(lists) = config.venue().and_then(|venue| hosts.lists_of_brokers(venue)) {
+    if let Some(lists) = hosts.lists_of_brokers(&config) {
         println!("\nThere is no service address, so {lists}");
     }
     // The token is spent by now, so a refusal would leave the operator with less.
