@@ -80,7 +80,7 @@ fn the_access_file_changes_who_may_connect_and_from_where_ports_log_in() {
     let (mut tied, accepted) = login_from(&node, 3, &alfa);
     assert!(accepted && login_from(&node, 17, &alfa).1 && login_from(&node, 4, &beta).1);
     tied.must_hear(&["system S"]);
-    tied.must_be_closed();
+    tied.must_be_replaced();
 
     let (mut tied, _) = login_from(&node, 17, &alfa);
     says("[ports]\nALFA01 = [\"127.0.0.3\"]", "access.changes");

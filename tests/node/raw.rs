@@ -98,6 +98,7 @@ impl<S: Read + Write> Raw<S> {
                     Packet::SequencedData(message) => said(message),
                     Packet::ServerHeartbeat => "heartbeat".to_owned(),
                     Packet::EndOfSession => "end of session".to_owned(),
+                    Packet::Debug(text) => format!("debug {}", text.escape_ascii()),
                     other => panic!("the exchange does not say {other:?}"),
                 };
                 self.unread.drain(..size);
@@ -148,6 +149,13 @@ impl<S: Read + Write> Raw<S> {
     pub(crate) fn must_be_greeted(&mut self) {
         assert!(self.hears().unwrap().starts_with("login accepted"));
         self.must_hear(&["system S"]);
+    }
+
+    /// Checks that the exchange ends the session because of a newer login, and says so.
+    #[track_caller]
+    pub(crate) fn must_be_replaced(&mut self) {
+        self.must_hear(&["debug another program has logged in to the port"]);
+        self.must_be_closed();
     }
 
     /// Checks that the exchange closes the connection without sending anything else.

@@ -110,7 +110,7 @@ fn a_newer_login_on_any_shard_takes_over_and_can_read_from_any_message() {
         newer.must_hear(&told.iter().map(String::as_str).collect::<Vec<_>>());
         // Orders of the older session are ignored.
         session.sends(&buy(1_000, "24.00"));
-        session.must_be_closed();
+        session.must_be_replaced();
         newer.sends(&buy(number, "24.00"));
         told.push(format!("accepted #{number} B 100 ACME 24.00"));
         newer.must_hear(&[told.last().unwrap()]);

@@ -69,9 +69,9 @@ fn tls_sessions_trade_with_others_and_continue_after_a_restart() {
     // The newer login wins, over TLS or without.
     let mut plain = Raw::login(&node, "ALFA01", 1);
     plain.must_hear(&[told[0], told[1], executed]);
-    assert_eq!(alfa.hears(), None);
+    alfa.must_be_replaced();
     let mut alfa = login(&node, "ALFA01", 2);
-    plain.must_be_closed();
+    plain.must_be_replaced();
     alfa.must_hear(&[told[1], executed]);
     // Drop copies and logouts work over TLS as well.
     let mut copy = login(&node, "ALFADC", 2);

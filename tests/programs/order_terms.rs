@@ -83,7 +83,7 @@ const PLACES: &[(&str, &str, &[&str])] = &[
     ),
     (
         "rialto client",
-        "tools/cli/client",
+        "tools/cli/client client/terms.rs",
         &["bbo_weight capacity cross_type customer_type group_id route"],
     ),
 ];
