@@ -15,6 +15,7 @@ use super::{Instrument, Issue, OrderManager};
 pub(crate) type Halts = [Option<[u8; 4]>; HaltCause::ALL.len()];
 
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
+#[expect(clippy::struct_excessive_bools, reason = "they are independent of each other")]
 pub(crate) struct Controls {
     pub(crate) prints: Prints,
     /// The number of open orders with conditions.
