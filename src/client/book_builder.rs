@@ -32,7 +32,7 @@ struct Resting {
     shares: u32,
 }
 
-/// Shares that come to a price level or, if negative, leave it.
+/// A change of the shares at a price level; negative for a decrease.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Change {
     pub(super) locate: u16,

@@ -1,4 +1,4 @@
-//! What a strategy learns: raw updates, and the typed events that they decode to.
+//! The raw updates of a strategy, and the typed events that they decode to.
 
 use std::fmt;
 

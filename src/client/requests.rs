@@ -65,7 +65,7 @@ impl NewOrder {
         Self { lifetime: Lifetime::UntilCanceled, ..self }
     }
 
-    /// Good till time: the order expires after so many whole seconds, 1 to 86,399. A replace keeps
+    /// Good till time: it expires after `lifetime`, 1 to 86,399 whole seconds. A replace keeps
     /// that end.
     pub const fn good_for(self, lifetime: Duration) -> Self {
         Self { lifetime: Lifetime::For(lifetime), ..self }
@@ -87,7 +87,7 @@ impl NewOrder {
         Self { stop_price: Some(price), ..self }
     }
 
-    /// An iceberg, which shows so many shares at a time.
+    /// An iceberg, which displays `shares` at a time.
     pub const fn display_shares(mut self, shares: Quantity) -> Self {
         self.options.max_floor = shares.0;
         self

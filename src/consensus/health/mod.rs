@@ -102,7 +102,7 @@ pub struct Overview {
     pub unknown_voters: u64,
     /// The troubles that the leader has reported.
     pub leader_troubles: Troubles,
-    /// What the leader has passed to [`Node::share_unserved`].
+    /// The bits of the protocols that the leader does not serve: see [`Node::share_unserved`].
     pub leader_unserved: u64,
     /// Bit `i` is set if setting `i` differs on any member.
     pub differing_settings: u32,

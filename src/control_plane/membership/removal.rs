@@ -11,7 +11,7 @@ use crate::files::{about, write_private};
 
 /// The state of a removed host, in words.
 pub const REMOVED: &str = "this host was removed from the cluster";
-/// What an operator does with such a host.
+/// The remedy for a removed host.
 pub const REMOVED_REMEDY: &str =
     "stop its service; to bring it back, empty it, and run `rialto cluster add` on another host";
 
