@@ -274,7 +274,7 @@ impl Core {
         let source = *connection.peer.ip();
         let is_shut_out = !connection.socket.is_tcp() && !self.login_guard.permits_any(source);
         let name = self.ports.get(port).map(|port| port.name);
-        if is_shut_out || name.is_some_and(|name| !self.login_guard.permits(name, source)) {
+        if is_shut_out || name.is_some_and(|name| !self.login_guard.permits(name, connection)) {
             self.counters.expelled += 1;
             self.disconnect(slot, DownReason::Lost, transport);
         }

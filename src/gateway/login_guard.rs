@@ -13,6 +13,8 @@ use rialto_net::{Lasting, PortNetworks, Rate, Recent};
 use rialto_protocol::types::{Nanos, PortName};
 use rialto_runtime::agent::Watch;
 
+use super::connection::ClientConnection;
+
 /// Login attempts of the recent past, and the ports' networks.
 #[derive(Debug)]
 pub(super) struct LoginGuard {
@@ -22,15 +24,6 @@ pub(super) struct LoginGuard {
     failures: Recent<Failures>,
     /// Wrong secrets for all ports together, by source address.
     source_buckets: Recent<SourceBucket>,
-}
-
-/// Why a login is refused before its secret is checked.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Denial {
-    /// The port may not log in from this address.
-    Elsewhere,
-    /// Too many wrong secrets. The next secret is checked after this time.
-    BackOff(Nanos),
 }
 
 /// Wrong secrets of one source address for one port, and the end of the wait that they caused.
@@ -91,9 +84,10 @@ impl LoginGuard {
         true
     }
 
-    /// Whether `port` may log in from `source`.
-    pub(super) fn permits(&self, port: PortName, source: Ipv4Addr) -> bool {
-        self.networks.permit(port, source)
+    /// Whether `port` may log in over `connection`.
+    pub(super) fn permits(&self, port: PortName, connection: &ClientConnection) -> bool {
+        self.networks.permit(port, *connection.peer.ip())
+            || connection.socket.is_tcp() && self.networks.is_companion(port, connection.peer)
     }
 
     /// Whether any port may log in from `source`.
@@ -101,21 +95,18 @@ impl LoginGuard {
         self.networks.let_in(source)
     }
 
-    /// Decides whether a secret for `port` that arrives from `source` now is checked.
-    pub(super) fn check(&self, port: PortName, source: Ipv4Addr, now: Nanos) -> Result<(), Denial> {
-        if !self.permits(port, source) {
-            return Err(Denial::Elsewhere);
-        }
+    /// The time until a secret for `port` from `source` is checked, after too many wrong ones.
+    pub(super) fn back_off(&self, port: PortName, source: Ipv4Addr, now: Nanos) -> Option<Nanos> {
         let last = self.failures.get(key(port, source)).copied().unwrap_or_default();
         // A copy, because only a wrong secret takes a token.
         let mut bucket = self.source_buckets.get(source_key(source)).copied().unwrap_or_default();
         if now < last.not_before {
-            Err(Denial::BackOff(last.not_before.since(now)))
+            Some(last.not_before.since(now))
         } else if !SOURCE_FAILURES.take(&mut bucket.full_at, now) {
             // The source's bucket refills at one secret per second.
-            Err(Denial::BackOff(Nanos::SECOND))
+            Some(Nanos::SECOND)
         } else {
-            Ok(())
+            None
         }
     }
 
@@ -172,7 +163,7 @@ mod tests {
     fn guesses(login_guard: &mut LoginGuard, port: PortName, seconds: u64) -> usize {
         let checked = (0..seconds * 100).filter(|centis| {
             let now = START.after(Nanos::from_millis(centis * 10));
-            let is_checked = login_guard.check(port, GUESSER, now).is_ok();
+            let is_checked = login_guard.back_off(port, GUESSER, now).is_none();
             if is_checked {
                 login_guard.note_failure(port, GUESSER, now);
             }
@@ -188,12 +179,12 @@ mod tests {
         // Checked at 0, 0 and 0 s, then at 1, 3, 7, 15, 31 and 63 s, then every 64 s.
         assert_eq!(guesses(&mut login_guard, port, 60), 8);
         // Secrets arrive every 10 ms, so each wait begins up to 10 ms after the previous one ended.
-        let wait = Err(Denial::BackOff(Nanos::from_millis(3_020)));
-        assert_eq!(login_guard.check(port, GUESSER, after(60)), wait);
-        assert_eq!(login_guard.check(port, OWNER, after(60)), Ok(()));
-        assert_eq!(login_guard.check(name("BRKR02"), GUESSER, after(60)), Ok(()));
+        let wait = Some(Nanos::from_millis(3_020));
+        assert_eq!(login_guard.back_off(port, GUESSER, after(60)), wait);
+        assert_eq!(login_guard.back_off(port, OWNER, after(60)), None);
+        assert_eq!(login_guard.back_off(name("BRKR02"), GUESSER, after(60)), None);
         // Port names are case-insensitive.
-        assert_eq!(login_guard.check(name("brkr01"), GUESSER, after(60)), wait);
+        assert_eq!(login_guard.back_off(name("brkr01"), GUESSER, after(60)), wait);
         assert!(guesses(&mut LoginGuard::new(None), port, 3_600) < 70);
     }
 
@@ -206,7 +197,7 @@ mod tests {
         assert_eq!(guesses(&mut login_guard, port, 1), 3);
         let later = after(2_000);
         login_guard.note_failure(port, GUESSER, later);
-        assert_eq!(login_guard.check(port, GUESSER, later), Ok(()));
+        assert_eq!(login_guard.back_off(port, GUESSER, later), None);
     }
 
     #[test]
@@ -215,13 +206,13 @@ mod tests {
         let mut checked = 0;
         for number in 0..10_000 {
             let port = name(&format!("P{number:05}"));
-            if login_guard.check(port, GUESSER, START).is_ok() {
+            if login_guard.back_off(port, GUESSER, START).is_none() {
                 login_guard.note_failure(port, GUESSER, START);
                 checked += 1;
             }
         }
         assert_eq!(checked, 256);
-        assert_eq!(login_guard.check(name("P00999"), OWNER, START), Ok(()));
-        assert_eq!(login_guard.check(name("P00999"), GUESSER, after(2)), Ok(()));
+        assert_eq!(login_guard.back_off(name("P00999"), OWNER, START), None);
+        assert_eq!(login_guard.back_off(name("P00999"), GUESSER, after(2)), None);
     }
 }

@@ -3,8 +3,6 @@
 //! A login that may go ahead becomes a `PortUp` command. It is accepted when the event
 //! `PortWentUp` comes back; see `tail`.
 
-use std::net::Ipv4Addr;
-
 use rialto_net::Transport;
 use rialto_protocol::types::command::{CommandHeader, PortUp};
 use rialto_protocol::types::{
@@ -16,7 +14,6 @@ use zerocopy::FromZeros as _;
 
 use super::connection::{ClientConnection, LoginState};
 use super::core::Core;
-use super::login_guard::Denial;
 use super::ports::Port;
 use super::refusal::Refusal;
 
@@ -94,24 +91,19 @@ impl Core {
     }
 
     /// Checks a login's source address and secret, and returns its port.
-    fn authenticate(
-        &mut self,
-        login: &LoginRequest,
-        source: Ipv4Addr,
-        is_tcp: bool,
-    ) -> Result<PortId, Refusal> {
+    fn authenticate(&mut self, slot: u32, login: &LoginRequest) -> Result<PortId, Refusal> {
+        let connection = self.connections[slot as usize].as_ref().expect("it has sent the login");
+        let source = *connection.peer.ip();
+        let is_tcp = connection.socket.is_tcp();
         // Operators log in from this machine, where one of them could lock out all others.
         if self.config.serves != PortKind::Admin {
-            match self.login_guard.check(login.name, source, self.now) {
-                Ok(()) => {}
-                Err(Denial::BackOff(wait)) => {
-                    self.counters.logins_backed_off += 1;
-                    return Err(Refusal::TooManyFailures(wait));
-                }
-                Err(Denial::Elsewhere) => {
-                    self.counters.logins_elsewhere += 1;
-                    return Err(Refusal::Elsewhere);
-                }
+            if !self.login_guard.permits(login.name, connection) {
+                self.counters.logins_elsewhere += 1;
+                return Err(Refusal::Elsewhere);
+            }
+            if let Some(wait) = self.login_guard.back_off(login.name, source, self.now) {
+                self.counters.logins_backed_off += 1;
+                return Err(Refusal::TooManyFailures(wait));
             }
         }
         let Some(port) = self.authorized(login) else {

@@ -46,7 +46,7 @@ pub use device::settings::{MTU_MAX, PortSettings, device_name};
 pub use device::{Device, steering};
 pub use echo::WithEcho;
 pub use kernel::{KernelConfig, KernelCounters, KernelError, KernelTransport};
-pub use limits::access::{self, AccessList, PortNetworks};
+pub use limits::access::{self, AccessList, Companions, PortNetworks};
 pub use limits::rate::Rate;
 pub use limits::rate::RateLimit;
 pub use limits::recent::Lasting;

@@ -5,9 +5,11 @@
 //! operator configured.
 
 use std::collections::HashMap;
-use std::net::Ipv4Addr;
+use std::net::{Ipv4Addr, SocketAddrV4};
 
 use rialto_protocol::types::PortName;
+use rialto_runtime::sys::tcp::is_of_own_user;
+use tracing::warn;
 
 use crate::ipv4::Ipv4Network;
 
@@ -24,8 +26,19 @@ pub struct AccessList {
 pub struct PortNetworks {
     let_in: AccessList,
     networks: HashMap<PortName, Vec<Ipv4Network>>,
-    /// An address that may connect only for the sake of some ports, and those ports.
-    limited: Option<(Ipv4Addr, Vec<PortName>)>,
+    companions: Option<Companions>,
+}
+
+/// Programs on the node's host that may log in to their ports although the lists do not name its
+/// address. They run as the node's user, who could change the lists too.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Companions {
+    /// The source address of their connections.
+    pub source: Ipv4Addr,
+    /// The address to which they connect.
+    pub entry: SocketAddrV4,
+    /// Their ports, in upper case.
+    pub ports: Vec<PortName>,
 }
 
 impl AccessList {
@@ -67,12 +80,12 @@ impl PortNetworks {
         networks: impl IntoIterator<Item = (PortName, Vec<Ipv4Network>)>,
     ) -> Self {
         let networks = networks.into_iter().map(|(name, networks)| (name.upper(), networks));
-        Self { let_in, networks: networks.collect(), limited: None }
+        Self { let_in, networks: networks.collect(), companions: None }
     }
 
-    /// Lets `source` log in to no other ports than `ports`.
-    pub fn limit(&mut self, source: Ipv4Addr, ports: impl IntoIterator<Item = PortName>) {
-        self.limited = Some((source, ports.into_iter().map(PortName::upper).collect()));
+    /// Admits `companions` beside those whom the lists admit.
+    pub fn admit(&mut self, companions: Companions) {
+        self.companions = Some(companions);
     }
 
     /// Whether any port may log in from `source`.
@@ -84,14 +97,25 @@ impl PortNetworks {
     /// Whether `port` may log in from `source`.
     #[must_use]
     pub fn permit(&self, port: PortName, source: Ipv4Addr) -> bool {
-        if let Some((limited, ports)) = &self.limited
-            && source == *limited
-            && !ports.contains(&port.upper())
-        {
+        // The transport lets everybody connect who has the companions' address.
+        let shares_source = self.companions.as_ref().is_some_and(|it| it.source == source);
+        if shares_source && !self.let_in(source) {
             return false;
         }
         let networks = self.networks.get(&port.upper());
         networks.is_none_or(|networks| networks.iter().any(|network| network.contains(source)))
+    }
+
+    /// Whether the TCP connection from `peer` is that of a companion that uses `port`.
+    #[must_use]
+    pub fn is_companion(&self, port: PortName, peer: SocketAddrV4) -> bool {
+        let Some(Companions { source, entry, ports }) = &self.companions else { return false };
+        peer.ip() == source
+            && ports.contains(&port.upper())
+            && is_of_own_user(peer, *entry).unwrap_or_else(|error| {
+                warn!(%peer, %error, "cannot learn a connection's user: list its address instead");
+                false
+            })
     }
 }
 

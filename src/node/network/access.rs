@@ -4,7 +4,7 @@
 //! An invalid file changes nothing: the previous lists stay in force, and the log says what is
 //! wrong.
 
-use std::net::{Ipv4Addr, SocketAddr, UdpSocket};
+use std::net::{Ipv4Addr, SocketAddr, SocketAddrV4, UdpSocket};
 use std::path::PathBuf;
 use std::time::{Duration, Instant};
 
@@ -14,7 +14,7 @@ use rialto_control_plane::clients::{self, Stamp, stamp};
 use rialto_net::ipv4::Ipv4Network;
 #[cfg(feature = "tls")]
 use rialto_net::tls::{Identity, identity};
-use rialto_net::{AccessList, PortNetworks};
+use rialto_net::{AccessList, Companions, PortNetworks};
 use rialto_protocol::types::PortName;
 use rialto_runtime::agent::{Publisher, Watch, steady_time};
 use rialto_runtime::counters::{CounterBlock, CounterSet as _, counter_set};
@@ -216,9 +216,9 @@ struct Gateways {
     api_port: Option<PortName>,
     /// The source address of their connections, if those have to pass the list of order entry.
     listed_source: Option<Ipv4Addr>,
-    /// Whether that address differs from host to host. The lists are equal on all hosts, and cannot
-    /// name one that joins later.
-    has_own_source: bool,
+    /// The address to which they connect, if their source differs from host to host. The lists are
+    /// equal on all hosts, and cannot name one that joins later.
+    own_entry: Option<SocketAddrV4>,
 }
 
 impl Gateways {
@@ -242,27 +242,24 @@ impl Gateways {
         let listed_source = addresses.last().copied().filter(|_| uses_list && logs_in);
         let has_own_source =
             venue.needs_list_of_hosts() && listed_source == Some(venue.host_address);
-        Self { addresses, hosts, fix_ports, api_port, listed_source, has_own_source }
+        let own_entry = has_own_source.then_some(entry);
+        Self { addresses, hosts, fix_ports, api_port, listed_source, own_entry }
     }
 
-    /// The lists of order entry. A host's own address is admitted to the ports of its gateways,
-    /// unless it is blocked. `allow` has the networks of `node.toml`.
-    fn admit(&self, mut rules: AccessRules, allow: &[Ipv4Network]) -> Access {
-        let Some(own) = self.listed_source.filter(|_| self.has_own_source) else {
+    /// The lists of order entry. They admit the host's own gateways to their ports, unless its
+    /// address is blocked. `allow` has the networks of `node.toml`.
+    fn admit(&self, rules: AccessRules, allow: &[Ipv4Network]) -> Access {
+        let (Some(source), Some(entry)) = (self.listed_source, self.own_entry) else {
             return rules.access(allow);
         };
-        let own_network = Ipv4Network::new(own, 32).expect("32 bits are a prefix");
-        if let Some(networks) = self.api_port.and_then(|port| rules.ports.get_mut(&port)) {
-            networks.push(own_network);
-        }
-        let allowed = rules.allow.get_or_insert_with(|| allow.to_vec());
-        if allowed.iter().any(|network| network.contains(own)) {
-            return rules.access(allow);
-        }
-        allowed.push(own_network);
-        let mut access = rules.access(allow);
-        access.ports.limit(own, self.fix_ports.iter().copied().chain(self.api_port));
-        access
+        let mut may_connect = rules.allow.as_deref().unwrap_or(allow).to_vec();
+        may_connect.extend(Ipv4Network::new(source, 32));
+        let list = AccessList::new(&may_connect, &rules.block);
+
+        let mut ports = rules.access(allow).ports;
+        let own_ports = self.fix_ports.iter().copied().chain(self.api_port).collect();
+        ports.admit(Companions { source, entry, ports: own_ports });
+        Access { list, ports }
     }
 
     fn are_shut_out(&self, list: &AccessList) -> bool {
@@ -321,9 +318,11 @@ fn certificate(entry: &OrderEntry) -> Result<Option<Identity>, NodeError> {
 
 #[cfg(test)]
 mod tests {
+    use std::net::{TcpListener, TcpStream};
+
     use super::*;
 
-    const OWN: Ipv4Addr = Ipv4Addr::new(10, 9, 1, 4);
+    const OWN: Ipv4Addr = Ipv4Addr::LOCALHOST;
 
     fn name(text: &str) -> PortName {
         PortName::new(text).unwrap()
@@ -341,25 +340,34 @@ mod tests {
             fix_ports: vec![name("ALFA01")],
             api_port: Some(name("API")),
             listed_source: Some(OWN),
-            has_own_source: true,
+            own_entry: Some(SocketAddrV4::new(OWN, 9001)),
         }
     }
 
     #[test]
-    fn a_host_that_the_lists_do_not_name_reaches_the_ports_of_its_gateways_and_no_others() {
+    fn a_host_that_the_lists_do_not_name_admits_its_gateways_to_their_ports_and_nobody_else() {
+        let listener = TcpListener::bind((OWN, 0)).unwrap();
+        let entry = SocketAddrV4::new(OWN, listener.local_addr().unwrap().port());
+        let gateways = Gateways { own_entry: Some(entry), ..newcomer() };
         let mut rules = AccessRules::default();
         rules.ports.insert(name("API"), networks("10.9.1.1"));
-        let access = newcomer().admit(rules, &networks("10.9.0.0/24 10.9.1.1"));
-        assert!(!newcomer().are_shut_out(&access.list));
-        let may_log_in = |port| access.ports.permit(name(port), OWN);
-        assert_eq!(["ALFA01", "API", "BETA01"].map(may_log_in), [true, true, false]);
+        let access = gateways.admit(rules, &networks("10.9.0.0/24 10.9.1.1"));
+        assert!(!gateways.are_shut_out(&access.list));
+
+        let ports = ["ALFA01", "API", "BETA01"].map(name);
+        let stream = TcpStream::connect(entry).unwrap();
+        let gateway = SocketAddrV4::new(OWN, stream.local_addr().unwrap().port());
+        assert_eq!(ports.map(|port| access.ports.is_companion(port, gateway)), [true, true, false]);
+        let stranger = SocketAddrV4::new(OWN, 1);
+        assert_eq!(ports.map(|port| access.ports.is_companion(port, stranger)), [false; 3]);
+        assert_eq!(ports.map(|port| access.ports.permit(port, OWN)), [false; 3]);
         assert!(!access.list.permits(Ipv4Addr::new(10, 9, 1, 5)));
         assert!(access.ports.permit(name("BETA01"), Ipv4Addr::new(10, 9, 0, 7)));
     }
 
     #[test]
     fn a_host_that_the_lists_name_reaches_every_port() {
-        let access = newcomer().admit(AccessRules::default(), &networks("10.9.1.0/24"));
+        let access = newcomer().admit(AccessRules::default(), &networks("127.0.0.0/24"));
         assert!(access.ports.permit(name("BETA01"), OWN));
     }
 
@@ -367,10 +375,10 @@ mod tests {
     fn a_block_and_a_list_without_the_service_address_shut_the_gateways_out() {
         let brokers = networks("10.9.0.0/24");
         let mut rules = AccessRules::default();
-        rules.block = networks("10.9.1.0/24");
+        rules.block = networks("127.0.0.0/24");
         assert!(newcomer().are_shut_out(&newcomer().admit(rules, &brokers).list));
 
-        let shared = Gateways { has_own_source: false, ..newcomer() };
+        let shared = Gateways { own_entry: None, ..newcomer() };
         assert!(shared.are_shut_out(&shared.admit(AccessRules::default(), &brokers).list));
     }
 }

@@ -5,9 +5,10 @@ use std::ffi::{CStr, CString};
 use std::io::{self, Read as _};
 use std::net::Ipv4Addr;
 
-use socket2::{Domain, Protocol, SockAddr, SockAddrStorage, Socket, Type};
+use socket2::{Domain, SockAddr, SockAddrStorage, Socket, Type};
 
 use super::frame_filter::FrameFilter;
+use super::netlink::{FAMILY, Netlink, Request};
 
 /// A network interface. Changing it requires the capabilities `CAP_NET_ADMIN` and `CAP_NET_RAW`.
 #[derive(Debug)]
@@ -15,7 +16,7 @@ pub struct Interface {
     index: u32,
     mac: [u8; 6],
     /// The socket for requests to the kernel.
-    netlink: Socket,
+    netlink: Netlink,
     /// The socket for raw frames.
     frames: Socket,
 }
@@ -94,14 +95,7 @@ fn index(name: &CStr) -> u32 {
     unsafe { libc::if_nametoindex(name.as_ptr()) }
 }
 
-const FAMILY: u8 = 2; // AF_INET
 const CREATE_OR_REPLACE: libc::c_int = libc::NLM_F_CREATE | libc::NLM_F_REPLACE;
-/// The length of the header of a netlink message.
-const HEAD_BYTES: usize = 16;
-/// The longest request: the header, 8 bytes for an address, and three attributes.
-const REQUEST_BYTES_MAX: usize = HEAD_BYTES + 8 + 2 * 8 + 20;
-/// Larger than any answer, which repeats the request.
-const ANSWER_BYTES_MAX: usize = 1_024;
 
 impl Interface {
     /// Opens the interface with this name, in the network namespace of the calling thread.
@@ -132,9 +126,7 @@ impl Interface {
         }
         frames.bind(&link_address(index, filter.map_or(0, |filter| filter.ether_type)))?;
         let mac = mac_of(&frames)?;
-        let protocol = Protocol::from(libc::NETLINK_ROUTE);
-        let netlink = Socket::new(Domain::from(libc::AF_NETLINK), Type::RAW, Some(protocol))?;
-        netlink.set_nonblocking(true)?;
+        let netlink = Netlink::open(libc::NETLINK_ROUTE)?;
         Ok(Self { index, mac, netlink, frames })
     }
 
@@ -177,7 +169,7 @@ impl Interface {
         request.put_attribute(libc::RTA_PREFSRC, &[address.octets()]);
         request.put_attribute(libc::RTA_OIF, &[self.index.to_ne_bytes()]);
         request.put_attribute(libc::RTA_PRIORITY, &[u32::MAX.to_ne_bytes()]);
-        self.ask(request)
+        self.netlink.ask(request).map(drop)
     }
 
     /// Removes the address, if the interface has it.
@@ -222,59 +214,7 @@ impl Interface {
         if let Some(lifetime) = lifetime {
             request.put_attribute(libc::IFA_CACHEINFO, &lifetime.map(u32::to_ne_bytes));
         }
-        self.ask(request)
-    }
-
-    /// Sends a request to the kernel, and returns its result.
-    fn ask(&self, mut request: Request) -> io::Result<()> {
-        self.netlink.send(request.finish())?;
-        let mut answer = [0; ANSWER_BYTES_MAX];
-        let length = (&self.netlink).read(&mut answer)?;
-        let code = answer[..length].get(HEAD_BYTES..HEAD_BYTES + 4);
-        let code = code.and_then(|code| code.try_into().ok()).map(i32::from_ne_bytes);
-        match code {
-            Some(0) => Ok(()),
-            Some(code) => Err(io::Error::from_raw_os_error(-code)),
-            None => Err(io::ErrorKind::UnexpectedEof.into()),
-        }
-    }
-}
-
-/// A request to the kernel (rtnetlink(7)) that is being built.
-struct Request {
-    bytes: [u8; REQUEST_BYTES_MAX],
-    length: usize,
-}
-
-impl Request {
-    fn new(kind: u16, flags: libc::c_int) -> Self {
-        let flags = u16::try_from(libc::NLM_F_REQUEST | libc::NLM_F_ACK | flags);
-        let mut request = Self { bytes: [0; REQUEST_BYTES_MAX], length: 0 };
-        // The length is filled in last. Sequence number and port id stay 0, because there is only
-        // one request at a time.
-        request.put(&[0; 4]);
-        request.put(&kind.to_ne_bytes());
-        request.put(&flags.expect("bits of a half word").to_ne_bytes());
-        request.put(&[0; 8]);
-        request
-    }
-
-    fn put(&mut self, bytes: &[u8]) {
-        self.bytes[self.length..][..bytes.len()].copy_from_slice(bytes);
-        self.length += bytes.len();
-    }
-
-    fn put_attribute(&mut self, kind: u16, words: &[[u8; 4]]) {
-        let length = u16::try_from(4 + 4 * words.len()).expect("a few words");
-        self.put(&length.to_ne_bytes());
-        self.put(&kind.to_ne_bytes());
-        self.put(words.as_flattened());
-    }
-
-    fn finish(&mut self) -> &[u8] {
-        let length = u32::try_from(self.length).expect("a few bytes");
-        self.bytes[..4].copy_from_slice(&length.to_ne_bytes());
-        &self.bytes[..self.length]
+        self.netlink.ask(request).map(drop)
     }
 }
 

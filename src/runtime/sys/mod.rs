@@ -23,6 +23,7 @@ pub mod log_memory;
 pub mod log_positions;
 pub mod log_sync;
 pub mod memory;
+mod netlink;
 mod overlay;
 pub mod owner;
 pub mod page_cache;
