@@ -1,12 +1,14 @@
 //! The steps of a start, for a lone node and for a host of a cluster.
 
+use std::panic::resume_unwind;
 use std::path::PathBuf;
+use std::thread;
 
 use rialto_config::{Config, secrets};
 use rialto_engine::{IndexSeed, OnClose};
 use rialto_event_store::{
-    Control, ControlFile, Durability, HotPlace, Journal, JournalOptions, LogKind, Options,
-    Snapshots, StoreError, Writer,
+    Control, ControlFile, Durability, HotPlace, Journal, JournalMonitor, JournalOptions, LogKind,
+    Options, Snapshots, StoreError, Writer,
 };
 use rialto_protocol::types::command::VenueLimits;
 use rialto_protocol::types::{ClusterKey, Line, Nanos, SessionId};
@@ -159,29 +161,17 @@ fn take_steps<Node: Starting>(
     let cluster_key = old_key.map_or_else(load_key, Ok)?;
 
     // 5. Open the event log, which may have events of lost commands.
-    let events = open_events(occasion, node.writer(), &opened, &limits)?;
+    let mut events = open_events(occasion, node.writer(), &opened, &limits)?;
 
-    // 6. Record this run. A journal that is on begins with the whole log on the disk.
-    node.use_hot_segments(&config.logs().hot)?;
+    // 6. Record this run. That waits for the disk, so the events get their hot segments meanwhile.
     let (durability, durability_switch) = first_durability(config, &state, is_volatile);
-    let options = JournalOptions {
-        durability,
-        durable: state.durable,
-        previous_id: state.journal,
-        core: config.placement().journal_core,
-    };
-    let journal = (!is_volatile).then(|| node.open_journal(options)).transpose()?;
-    let running = Control {
-        boot_id: boot_id().map_err(NodeError::BootId)?,
-        clean: false,
-        durability,
-        journal: journal.map(Journal::id),
-        is_in_step: journal.is_some(),
-        ..state
-    };
-    control.begin(&running)?;
-    journal.map_or(Ok(()), Journal::note_id_is_recorded)?;
-    let journal = journal.map(Journal::monitor);
+    let running = Control { durability, ..state };
+    let journal = thread::scope(|scope| {
+        let hot_events = scope.spawn(|| events.use_hot_segments(&config.logs().hot));
+        let journal = record_run(config, &mut node, &mut control, running, is_volatile)?;
+        hot_events.join().unwrap_or_else(|panic| resume_unwind(panic))?;
+        Ok::<_, NodeError>(journal)
+    })?;
     let control = SharedControl::new(control);
 
     // 7. Restore the engine. The logs belong to this process now, so it may replace the counters
@@ -222,6 +212,34 @@ fn take_steps<Node: Starting>(
         counters,
         session,
     })
+}
+
+/// Gives the command log its hot segments and its journal, and writes `state` to the control file.
+/// A journal that is on begins with the whole log on the disk.
+fn record_run(
+    config: &Config,
+    node: &mut impl Starting,
+    control: &mut ControlFile,
+    state: Control,
+    is_volatile: bool,
+) -> Result<Option<JournalMonitor>, NodeError> {
+    node.use_hot_segments(&config.logs().hot)?;
+    let options = JournalOptions {
+        durability: state.durability,
+        durable: state.durable,
+        previous_id: state.journal,
+        core: config.placement().journal_core,
+    };
+    let journal = (!is_volatile).then(|| node.open_journal(options)).transpose()?;
+    control.begin(&Control {
+        boot_id: boot_id().map_err(NodeError::BootId)?,
+        clean: false,
+        journal: journal.map(Journal::id),
+        is_in_step: journal.is_some(),
+        ..state
+    })?;
+    journal.map_or(Ok(()), Journal::note_id_is_recorded)?;
+    Ok(journal.map(Journal::monitor))
 }
 
 /// Makes the first commands of a log, and checks that an engine takes them. `used` is the highest

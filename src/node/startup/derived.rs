@@ -81,7 +81,7 @@ fn open_empty(config: &Config, segment_bytes: u64, now: Nanos) -> Result<Writer,
 }
 
 /// Restores the engine up to the last committed command. It compares the existing events before any
-/// session is served from them.
+/// session is served from them. `events` has its hot segments.
 pub(crate) fn recover(
     config: &Config,
     commands: &Writer,
@@ -98,9 +98,9 @@ pub(crate) fn recover(
         warn!("the event log lacks its beginning and is derived again from the command log");
         drop((existing, events));
         events = open_empty(config, limits.event_segment_bytes, now)?;
+        events.use_hot_segments(&config.logs().hot)?;
         existing = events.reader();
     }
-    events.use_hot_segments(&config.logs().hot)?;
     let reader = events.reader();
     let held = Held::new(commands, &events);
     // From the snapshot's engine, before later commands change it. Damage before the snapshot
