@@ -245,7 +245,7 @@ impl SessionClient {
     #[must_use]
     pub fn remark(&self) -> Option<&str> {
         match &self.way {
-            Way::Soup(soup) => soup.connection.remark(),
+            Way::Soup(soup) => soup.connection.remark.as_deref(),
             Way::Ufo(_) => None,
         }
     }

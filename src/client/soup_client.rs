@@ -8,7 +8,7 @@ use std::net::{SocketAddr, TcpStream};
 use std::os::fd::{AsFd, BorrowedFd};
 use std::time::{Duration, Instant};
 
-use rialto_protocol::types::{PortName, SessionId};
+use rialto_protocol::types::{Epoch, PortName, SessionId};
 use rialto_protocol::wire::inquiry::{Answer, Question};
 use rialto_protocol::wire::soup;
 use rialto_protocol::wire::soup::{LoginAccepted, LoginRequest, Packet};
@@ -69,7 +69,9 @@ pub struct SoupClient {
     peer_timeout: Duration,
     logged_in: bool,
     /// The text of the last debug packet that was skipped and answers no question.
-    remark: Option<String>,
+    pub(super) remark: Option<String>,
+    /// The number of this connection's login, once an answer to [`Question::Session`] has told it.
+    pub(super) login_number: Option<Epoch>,
     /// Whether the connection has ended with a reset. The kernel tells that only once.
     was_reset: bool,
 }
@@ -96,6 +98,7 @@ impl SoupClient {
             peer_timeout: PEER_TIMEOUT,
             logged_in: false,
             remark: None,
+            login_number: None,
             was_reset: false,
         })
     }
@@ -262,10 +265,6 @@ impl SoupClient {
         }
     }
 
-    pub(super) fn remark(&self) -> Option<&str> {
-        self.remark.as_deref()
-    }
-
     pub(super) const fn was_reset(&self) -> bool {
         self.was_reset
     }
@@ -282,6 +281,11 @@ impl SoupClient {
         let mut deadline = None;
         loop {
             if let Some((packet, size)) = parse(&self.buffer[self.filled.clone()])? {
+                if let Packet::Debug(text) = packet
+                    && let Some(Answer::Session { login, .. }) = Answer::parse(text)
+                {
+                    self.login_number = login;
+                }
                 let is_wanted = match packet {
                     Packet::ServerHeartbeat => false,
                     Packet::Debug(text) => wants(text),

@@ -5,8 +5,8 @@ use std::net::SocketAddr;
 use std::time::{Duration, Instant};
 use std::{io, mem, thread};
 
-use rialto_protocol::types::SessionId;
-use rialto_protocol::wire::inquiry::{Answer, Question};
+use rialto_protocol::types::{Epoch, SessionId};
+use rialto_protocol::wire::inquiry::{Answer, Question, REPLACED, last_login};
 use rialto_protocol::wire::soup::{LoginAccepted, LoginRequest, Packet};
 
 use super::addresses::Resolved;
@@ -171,9 +171,10 @@ impl SoupSession {
         self.state = match mem::replace(&mut self.state, State::Ended) {
             State::Lost(error) => {
                 // A lost line or a change of leader ends in a reset or in silence. A host that is
-                // stopped or killed closes in order too, but then answers no login.
+                // stopped or killed closes in order too, but then answers no login. One that still
+                // does has ended the session on purpose.
                 let is_orderly = is_end_of_connection(&error) && !self.connection.was_reset();
-                if self.connection.remark().is_some() || is_orderly && hosts.still_leads() {
+                if self.connection.remark.is_some() || is_orderly && hosts.probe().is_some() {
                     return Err(ClientError::Closed);
                 }
                 hosts.pass_turn();
@@ -181,7 +182,7 @@ impl SoupSession {
             }
             State::Searching { give_up_at } => {
                 hosts.login.sequence = self.next_sequence;
-                match hosts.try_next()? {
+                match hosts.try_resuming(&mut self.connection)? {
                     Some(found) if found.session == self.session => {
                         self.connection = found.connection;
                         self.connection.queue_question(Question::Session);
@@ -238,6 +239,11 @@ impl Hosts {
         }
     }
 
+    fn pause_and_pass_turn(&mut self) {
+        thread::sleep(ATTEMPT_PAUSE);
+        self.pass_turn();
+    }
+
     /// Tries the addresses in turn, each at least once.
     fn find_leader(&mut self, timeout: Duration) -> Result<SoupSession, ClientError> {
         let give_up_at = Instant::now() + timeout;
@@ -261,22 +267,42 @@ impl Hosts {
         });
         match attempt {
             Err(error) if is_of_connection(&error) => {
-                self.pass_turn();
-                thread::sleep(ATTEMPT_PAUSE);
+                self.pause_and_pass_turn();
                 Ok(None)
             }
             result => result.map(Some),
         }
     }
 
-    /// Whether the host that has closed the connection still answers logins. Then it has ended the
-    /// session on purpose, as for another login to the port, from which the port must not be taken
-    /// back.
-    fn still_leads(&self) -> bool {
+    /// As [`Hosts::try_next`], unless the port has had a later login than that of the `lost`
+    /// connection. That program would be thrown out.
+    fn try_resuming(&mut self, lost: &mut SoupClient) -> Result<Option<SoupSession>, ClientError> {
+        if let Some(own) = lost.login_number {
+            let Some(last) = self.probe() else {
+                self.pause_and_pass_turn();
+                return Ok(None);
+            };
+            if last > own {
+                lost.remark = Some(REPLACED.to_owned());
+                return Err(ClientError::Closed);
+            }
+        }
+        // If the answer to this login is lost, the port's last login may be that very one.
+        lost.login_number = None;
+        self.try_next()
+    }
+
+    /// Asks the host whose turn it is for the port's last login. `None` if it does not lead, and
+    /// [`Epoch::NONE`] if it names none.
+    fn probe(&self) -> Option<Epoch> {
         let probe = LoginRequest { session: SessionId::PROBE, sequence: 0, ..self.login };
         let answer = SoupClient::connect(self.address(), CONNECT_TIMEOUT)
-            .and_then(|mut connection| connection.login(&probe, SILENCE_MAX));
-        matches!(answer, Err(ClientError::Refused(_)))
+            .and_then(|mut connection| connection.login_asking(&probe, SILENCE_MAX));
+        match answer {
+            Err(ClientError::RefusedBecause(_, words)) => last_login(&words).or(Some(Epoch::NONE)),
+            Err(ClientError::Refused(_)) => Some(Epoch::NONE),
+            _ => None,
+        }
     }
 }
 

@@ -17,7 +17,7 @@ impl Core {
         transport: &mut T,
     ) {
         let Some(connection) = &self.connections[slot as usize] else { return };
-        let LoginState::Up { port, .. } = connection.login else { return };
+        let LoginState::Up { port, epoch } = connection.login else { return };
         let Some(port) = self.ports.get(port) else { return };
         let answer = match question {
             Question::Version => Answer::Version(self.market.rules.version()),
@@ -29,6 +29,7 @@ impl Core {
                 next: self.ports.stream_of(port).last_sequence() + 1,
                 orders: port.disconnect,
                 grace_ms: port.grace_ms,
+                login: Some(epoch),
             },
             Question::Instrument(symbol) => {
                 let price_decimals = self.market.price_decimals.get(&symbol).copied();

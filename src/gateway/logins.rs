@@ -49,18 +49,18 @@ impl Core {
         transport: &mut T,
     ) {
         let Some(connection) = &self.connections[slot as usize] else { return };
-        let source = *connection.peer.ip();
         let is_tcp = connection.socket.is_tcp();
         let is_operator = self.config.serves == PortKind::Admin;
 
         // The secret comes first, because the later refusals reveal something about the port.
-        let port = match self.authenticate(login, source, is_tcp) {
+        let port = match self.authenticate(slot, login) {
             Ok(port) => port,
             Err(refusal) => return self.refuse_login(slot, login.name, refusal, transport),
         };
         if login.session == SessionId::PROBE {
+            let last = self.ports.get(port).map_or(Epoch::NONE, |port| port.last_epoch);
             if let Some(connection) = self.take_connection(slot) {
-                connection.socket.reject(Refusal::NoDay(None), transport);
+                connection.socket.reject(Refusal::Probe(last), transport);
             }
             return;
         }

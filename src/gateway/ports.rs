@@ -83,6 +83,8 @@ pub(super) struct Port {
     pub(super) slot: Option<u32>,
     /// The session that is up, on this gateway or another one.
     pub(super) epoch: Epoch,
+    /// The last session that this gateway knows of, even if it has ended.
+    pub(super) last_epoch: Epoch,
     /// When this gateway learned that the session started.
     pub(super) up_at: Nanos,
     /// Whether another gateway of this node has that session.
@@ -165,6 +167,7 @@ impl Ports {
             ports.define(defined);
             if let Some(port) = ports.get_mut(defined.port) {
                 port.epoch = *epoch;
+                port.last_epoch = *epoch;
                 port.stream = Stream::resume(Lane::Port, *stream);
             }
         }
@@ -274,6 +277,7 @@ impl Ports {
             stream,
             slot: None,
             epoch: Epoch::NONE,
+            last_epoch: Epoch::NONE,
             up_at: Nanos::ZERO,
             is_elsewhere: false,
         });

@@ -3,8 +3,8 @@
 
 use std::fmt;
 
-use rialto_protocol::types::{Nanos, SessionId};
-use rialto_protocol::wire::inquiry::{BACK_OFF, READ_AS};
+use rialto_protocol::types::{Epoch, Nanos, SessionId};
+use rialto_protocol::wire::inquiry::{BACK_OFF, LAST_LOGIN, READ_AS};
 use rialto_protocol::wire::soup::LoginReject;
 
 /// Why a login is refused.
@@ -24,6 +24,8 @@ pub(super) enum Refusal {
     NotReached(u32),
     /// Another command has the session of this operator's port.
     InUse,
+    /// The login only tests the secret and the node. This is the port's last session.
+    Probe(Epoch),
 }
 
 impl Refusal {
@@ -33,9 +35,11 @@ impl Refusal {
             Self::Elsewhere | Self::TooManyFailures(_) | Self::NotAuthorized => {
                 LoginReject::NotAuthorized
             }
-            Self::NoDay(_) | Self::OtherSession(_) | Self::NotReached(_) | Self::InUse => {
-                LoginReject::SessionNotAvailable
-            }
+            Self::NoDay(_)
+            | Self::OtherSession(_)
+            | Self::NotReached(_)
+            | Self::InUse
+            | Self::Probe(_) => LoginReject::SessionNotAvailable,
         }
     }
 
@@ -59,6 +63,7 @@ impl fmt::Display for Refusal {
             }
             Self::NotAuthorized => f.write_str("unknown user or wrong secret for it"),
             Self::InUse => f.write_str("another command uses this port"),
+            Self::Probe(last) => write!(f, "{LAST_LOGIN}{}", last.0),
             Self::NoDay(None) => f.write_str("no trading day is open"),
             Self::NoDay(Some(last)) => {
                 write!(f, "no trading day is open{READ_AS}{last}")
@@ -75,7 +80,7 @@ impl fmt::Display for Refusal {
 
 #[cfg(test)]
 mod tests {
-    use rialto_protocol::wire::inquiry::{ended_session, is_back_off};
+    use rialto_protocol::wire::inquiry::{ended_session, is_back_off, last_login};
 
     use super::*;
 
@@ -84,6 +89,12 @@ mod tests {
         let last = SessionId::new("2611220001");
         assert_eq!(ended_session(&Refusal::NoDay(last).to_string()), last);
         assert_eq!(ended_session(&Refusal::NoDay(None).to_string()), None);
+    }
+
+    #[test]
+    fn clients_find_the_last_login_in_the_text() {
+        assert_eq!(last_login(&Refusal::Probe(Epoch(93)).to_string()), Some(Epoch(93)));
+        assert_eq!(last_login(&Refusal::NoDay(None).to_string()), None);
     }
 
     #[test]

@@ -14,6 +14,7 @@ use rialto_protocol::types::event::{
 use rialto_protocol::types::{
     DownReason, Epoch, Nanos, PortId, PortKind, PortName, Rules, SessionId,
 };
+use rialto_protocol::wire::inquiry::REPLACED;
 use tracing::field::display;
 use tracing::{debug, info};
 
@@ -179,6 +180,7 @@ impl Core {
         let is_own = shard_in(up.connection) == self.config.shard;
         let Some(port) = self.ports.get_mut(id) else { return };
         port.epoch = up.epoch;
+        port.last_epoch = up.epoch;
         port.up_at = self.now;
         port.is_elsewhere = !is_own && self.leadership.serves();
         self.ports.prepare_streams_of(id);
@@ -224,8 +226,7 @@ impl Core {
             if self.leadership.serves() {
                 // A client cannot tell this close from that of a restart, after which it returns.
                 if down.reason == DownReason::Replaced.byte() {
-                    let why = "another program has logged in to the port";
-                    connection.socket.send_text(&why, transport);
+                    connection.socket.send_text(&REPLACED, transport);
                 }
                 self.close(connection.socket, transport);
             } else {

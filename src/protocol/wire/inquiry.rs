@@ -5,7 +5,7 @@
 
 use std::fmt;
 
-use crate::types::{DisconnectPolicy, SessionId, Symbol};
+use crate::types::{DisconnectPolicy, Epoch, SessionId, Symbol};
 
 /// A question of a participant.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -14,8 +14,8 @@ pub enum Question {
     /// `?refusal`, sent with the login request in one segment: asks for the reason if the login is
     /// rejected. The answer is free text.
     Refusal,
-    /// `?session`: the length of the stream, and what the exchange does with open orders after the
-    /// session.
+    /// `?session`: the length of the stream, what the exchange does with open orders after the
+    /// session, and the number of its login.
     Session,
     /// `?instrument ACME`: the number of decimals of the instrument's prices.
     Instrument(Symbol),
@@ -46,11 +46,26 @@ pub fn is_back_off(refusal: &str) -> bool {
     refusal.starts_with(BACK_OFF)
 }
 
+/// The words before the number of the port's last login, in the refusal of [`SessionId::PROBE`].
+#[doc(hidden)]
+pub const LAST_LOGIN: &str = "the port's last login is ";
+
+/// Finds the number of the port's last login in the text of a refusal.
+#[doc(hidden)]
+#[must_use]
+pub fn last_login(refusal: &str) -> Option<Epoch> {
+    refusal.strip_prefix(LAST_LOGIN)?.parse().ok().map(Epoch)
+}
+
+/// The text of the debug packet that a session gets when another login ends it.
+#[doc(hidden)]
+pub const REPLACED: &str = "another program has logged in to the port";
+
 /// An answer of the exchange.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[doc(hidden)]
 pub enum Answer {
-    /// `session next=17 orders=cancel grace_ms=10000`, or `orders=keep`.
+    /// `session next=17 orders=cancel grace_ms=10000 login=93`, or `orders=keep`.
     Session {
         /// Sequence of the stream's next message.
         next: u32,
@@ -58,6 +73,8 @@ pub enum Answer {
         orders: DisconnectPolicy,
         /// How long the port may take to log in again before that happens, in milliseconds.
         grace_ms: u32,
+        /// The number of the session's login. Later logins have higher ones. 0.2.0 names none.
+        login: Option<Epoch>,
     },
     /// `instrument ACME price_decimals=2`, or `instrument ACME unknown`.
     Instrument {
@@ -111,6 +128,7 @@ impl Answer {
                     _ => return None,
                 },
                 grace_ms: value(words.next(), "grace_ms=")?.parse().ok()?,
+                login: value(words.next(), "login=").and_then(|it| it.parse().ok()).map(Epoch),
             }),
             "instrument" => {
                 // A symbol may have spaces, as `BRK A` does.
@@ -138,12 +156,13 @@ fn value<'a>(word: Option<&'a str>, key: &str) -> Option<&'a str> {
 impl fmt::Display for Answer {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::Session { next, orders, grace_ms } => {
+            Self::Session { next, orders, grace_ms, login } => {
                 let orders = match orders {
                     DisconnectPolicy::Keep => "keep",
                     DisconnectPolicy::Cancel => "cancel",
                 };
-                write!(f, "session next={next} orders={orders} grace_ms={grace_ms}")
+                write!(f, "session next={next} orders={orders} grace_ms={grace_ms}")?;
+                login.map_or(Ok(()), |login| write!(f, " login={}", login.0))
             }
             Self::Instrument { symbol, price_decimals: Some(decimals) } => {
                 write!(f, "instrument {symbol} price_decimals={decimals}")
@@ -177,8 +196,12 @@ mod tests {
         for (answer, text) in [
             (Answer::Version(2), "version 2"),
             (
-                Answer::Session { next: 17, orders, grace_ms },
+                Answer::Session { next: 17, orders, grace_ms, login: None },
                 "session next=17 orders=cancel grace_ms=10000",
+            ),
+            (
+                Answer::Session { next: 17, orders, grace_ms, login: Some(Epoch(93)) },
+                "session next=17 orders=cancel grace_ms=10000 login=93",
             ),
             (
                 Answer::Instrument { symbol, price_decimals: Some(2) },

@@ -17,7 +17,15 @@ from threading import get_ident
 from ._credentials import Credentials, show
 from ._errors import RialtoError
 from ._events import Guard
-from ._soup import READ_BYTES, SEQUENCED, SILENCE_SECONDS, Soup, login_seconds, values_of
+from ._soup import (
+    READ_BYTES,
+    SEQUENCED,
+    SILENCE_SECONDS,
+    Soup,
+    last_login,
+    login_seconds,
+    values_of,
+)
 from ._wait import wait_for
 
 # The pauses of one round through all addresses.
@@ -160,6 +168,7 @@ class Session:
                 self._dialer = get_ident()
                 lost = self.soup
             try:
+                self._check_last_login(lost)
                 soup = self._dial(lost.session)
                 if soup.session == lost.session:
                     soup.catch_up()
@@ -174,6 +183,17 @@ class Session:
                 soup.socket.close()
             if self._dialer == get_ident():
                 self._dialer = None
+
+    def _check_last_login(self, lost: Soup) -> None:
+        """Fails if another program has logged in since `lost` did."""
+        seconds = login_seconds(self._addresses)
+        own = lost.login_number
+        if own and last_login(self._addresses[0], self._login, seconds) > own:
+            # `_lose` raises the error for the program.
+            self._is_replaced = True
+            raise ConnectionError("the port has had a later login")
+        # If the answer to the next login is lost, the port's last login may be that very one.
+        lost.login_number = 0
 
     def _is_retry_due(self) -> bool:
         retry = self.retry

@@ -4,6 +4,7 @@
 lock. The methods that wait are for a connection that no other thread knows yet.
 """
 
+import re
 import socket
 import time
 from collections import deque
@@ -30,6 +31,27 @@ def login_seconds(addresses: Sized) -> float:
     return TURN_SECONDS if len(addresses) > 1 else 2 * SILENCE_SECONDS
 
 
+def _framed(packet: bytes) -> bytes:
+    return len(packet).to_bytes(2, "big") + packet
+
+
+def _login_request(login: tuple[str, str], session: str, sequence: int) -> bytes:
+    user, secret = login
+    return f"L{user:6}{secret:10}{session:10}{sequence:20}".encode()
+
+
+def last_login(address: Address, login: tuple[str, str], seconds: float) -> int:
+    """Asks the leader for the number of the port's last login, which is 0 if it names none."""
+    with socket.create_connection(address, min(seconds, SILENCE_SECONDS)) as probe:
+        probe.sendall(_framed(_login_request(login, "PROBE", 0)) + _framed(b"+?refusal"))
+        with probe.makefile("rb") as stream:
+            refusal = stream.read()
+    if not refusal:
+        raise ConnectionError("the venue closed the connection")
+    number = re.search(rb"the port's last login is (\d+)", refusal)
+    return int(number[1]) if number else 0
+
+
 class Soup:
     def __init__(
         self, address: Address, login: tuple[str, str], session: str, sequence: int, seconds: float
@@ -44,6 +66,8 @@ class Soup:
         self.packets: deque[bytes] = deque()
         # The bytes that the socket has not taken yet.
         self.unsent = bytearray()
+        # The number of this login, once `catch_up` has learned it. Later logins have higher ones.
+        self.login_number = 0
         # The number of the next message to arrive, and the start of an incomplete packet.
         self._sequence = sequence
         self._rest = b""
@@ -51,7 +75,7 @@ class Soup:
         try:
             self.socket.setblocking(False)
             self.socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-            self.send(f"L{user:6}{secret:10}{session:10}{sequence:20}".encode())
+            self.send(_login_request(login, session, sequence))
             while not self.packets:
                 if (left := end - time.monotonic()) <= 0:
                     raise TimeoutError("no answer to the login")
@@ -71,7 +95,7 @@ class Soup:
     def queue(self, packet: bytes) -> None:
         if not self.unsent:
             self._sent = time.monotonic()
-        self.unsent += len(packet).to_bytes(2, "big") + packet
+        self.unsent += _framed(packet)
 
     def send(self, packet: bytes) -> None:
         self.queue(packet)
@@ -138,7 +162,9 @@ class Soup:
                 raise TimeoutError("no answer to ?session")
             self._await_bytes()
         self.packets.remove(answer)
-        end = int(values_of(answer)["next"])
+        values = values_of(answer)
+        self.login_number = int(values.get("login", 0))
+        end = int(values["next"])
         while self._sequence < end:
             self._await_bytes()
             self.keep_alive()

@@ -119,7 +119,7 @@ impl Exchange {
     /// only if the exchange tells.
     pub(super) fn session(&mut self) -> (Option<u64>, Option<Disconnect>) {
         let told = self.ask(Question::Session, |answer| match answer {
-            Answer::Session { next, orders, grace_ms } => {
+            Answer::Session { next, orders, grace_ms, .. } => {
                 let grace = Duration::from_millis(grace_ms.into());
                 Some((next.into(), Disconnect { orders, grace }))
             }

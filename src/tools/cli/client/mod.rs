@@ -298,7 +298,7 @@ mod tests {
             let (next, orders, grace_ms) = (self.next, DisconnectPolicy::Cancel, 10_000);
             let answer = match question {
                 Question::Refusal | Question::Version => return,
-                Question::Session => Answer::Session { next, orders, grace_ms },
+                Question::Session => Answer::Session { next, orders, grace_ms, login: None },
                 Question::Instrument(symbol) => {
                     Answer::Instrument { symbol, price_decimals: Some(2) }
                 }
