@@ -105,9 +105,7 @@ impl Port {
         let was_resuming = self.session.is_resuming();
         self.read_messages(wait, items).inspect_err(|error| {
             if matches!(error, ClientError::Closed) {
-                let unsaid = "another program has logged in to the port, or this one has stood \
-                              still for 15 s";
-                warn(&format!("the session is over: {}", self.session.remark().unwrap_or(unsaid)));
+                warn(&format!("the session is over: {}", self.session.reason_for_close()));
             }
         })?;
         if self.session.is_resuming() && !was_resuming {

@@ -239,14 +239,17 @@ impl SessionClient {
         Ok(true)
     }
 
-    /// The exchange's last remark for people, such as its reason for ending the session. UFO has
-    /// no packet for it.
+    /// The exchange's reason for closing the connection, or else the likely ones. UFO has no packet
+    /// for a reason.
     #[doc(hidden)]
     #[must_use]
-    pub fn remark(&self) -> Option<&str> {
+    pub fn reason_for_close(&self) -> &str {
         match &self.way {
-            Way::Soup(soup) => soup.connection.remark.as_deref(),
-            Way::Ufo(_) => None,
+            Way::Soup(soup) => soup.connection.remark.as_deref().unwrap_or(
+                "no reason was given; this program may have read nothing for 15 s, or during a \
+                 restart of the venue",
+            ),
+            Way::Ufo(_) => "has another program logged in to the port?",
         }
     }
 

@@ -18,8 +18,8 @@ pub(crate) const PUT_BACK_OR_ACCEPT: &str = "Nothing was changed. Put back the f
     has last written them; an earlier copy will not do. Otherwise start once with `rialto run \
     --new-incarnation`. A host of a cluster then gets the log from the others. A lone node may \
     lose its last confirmed orders, cancels all open ones, and begins a new session. It also loses \
-    all orders after the first damaged frame, so first check the command log with `rialto log \
-    verify`";
+    all orders after the first damaged frame, so first run `rialto log verify` with the directory \
+    of the command log";
 
 /// Why a log cannot be opened, extended or read.
 #[derive(Debug, thiserror::Error)]
@@ -240,7 +240,9 @@ pub enum StoreError {
     /// The journal and the control file were not written together.
     #[error(
         "the journal {} and the control file {} do not belong together: one is an earlier copy, or \
-         of another node. {PUT_BACK_OR_ACCEPT}", path.display(), control.display()
+         of another node. If only the journal was replaced, and the node had stopped in order, \
+         move the journal away, which loses nothing. {PUT_BACK_OR_ACCEPT}",
+        path.display(), control.display()
     )]
     OtherJournal {
         /// The journal.

@@ -419,7 +419,7 @@ fn hot(facts: &Facts) -> Option<Outcome> {
     Some(warning(
         format!("hot segments beside the logs: {on_disk}; that makes orders slower"),
         "let the node write logs.hot_directory, give it room for logs.hot_limit_mib and 256 MiB \
-         more, and restart the node",
+         more (by default 768 MiB of /dev/shm), and restart the node",
     ))
 }
 

@@ -71,17 +71,12 @@ impl Exchange {
 
     /// Adds the exchange's reason, or else the likely one, to the error of a closed connection.
     pub(super) fn with_reason(&self, error: CliError) -> CliError {
-        match (&error, self.client.remark()) {
-            (CliError::Client(ClientError::Closed), Some(reason)) => {
-                let message = format!("{error}: {}", reason.escape_debug());
-                io::Error::new(io::ErrorKind::ConnectionAborted, message).into()
-            }
-            (CliError::Client(ClientError::Closed), None) => {
-                let message = format!("{error}: has another program logged in to the port?");
-                io::Error::new(io::ErrorKind::ConnectionAborted, message).into()
-            }
-            _ => error,
+        if !matches!(error, CliError::Client(ClientError::Closed)) {
+            return error;
         }
+        let reason = self.client.reason_for_close();
+        let message = format!("{error}: {}", reason.escape_debug());
+        io::Error::new(io::ErrorKind::ConnectionAborted, message).into()
     }
 
     /// The next item of the stream, waited for up to `wait`.
