@@ -278,11 +278,11 @@ impl Hosts {
     /// connection. That program would be thrown out.
     fn try_resuming(&mut self, lost: &mut SoupClient) -> Result<Option<SoupSession>, ClientError> {
         if let Some(own) = lost.login_number {
-            let Some(last) = self.probe() else {
+            let Some(newest) = self.probe() else {
                 self.pause_and_pass_turn();
                 return Ok(None);
             };
-            if last > own {
+            if newest > own {
                 lost.remark = Some(REPLACED.to_owned());
                 return Err(ClientError::Closed);
             }

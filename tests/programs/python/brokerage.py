@@ -9,6 +9,7 @@ from collections.abc import Callable, Iterator
 from contextlib import ExitStack
 from pathlib import Path
 from typing import Any
+from unittest import mock
 
 import pytest
 import rialto
@@ -200,7 +201,9 @@ def test_a_number_of_the_last_day_never_cancels_an_order_of_the_next(sandbox: Sa
         with sandbox.connect() as venue:
             for _ in range(20):
                 venue.enter("B", 1, "GLAS", 800_000)
-        with pytest.raises(RialtoError, match="the next trading day has begun"):
+        # A node that has started from a snapshot may know of no login.
+        no_login = mock.patch("rialto._session.last_login", return_value=0)
+        with no_login, pytest.raises(RialtoError, match="the next trading day has begun"):
             night.cancel(night.orders[order.number])
             list(night)
     with sandbox.connect() as venue:

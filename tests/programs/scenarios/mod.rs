@@ -85,6 +85,8 @@ impl Drop for Piped {
 struct Play {
     driver: Piped,
     successor: Option<Piped>,
+    /// The first order number of the last successor. The port ignores a number that it has seen.
+    successor_number: u32,
     credentials: Value,
     _sandbox: Started,
 }
@@ -102,6 +104,7 @@ impl Play {
         Self {
             driver: Piped::start(driver.args(&program[1..]).env(AS_DRIVER, "1")),
             successor: None,
+            successor_number: 0,
             credentials: serde_json::from_str(&named).unwrap(),
             _sandbox: sandbox,
         }
@@ -136,7 +139,9 @@ impl Play {
                 ]);
                 client.args(["--sequence=0", "--secret", self.setting("secrets", "USER")]);
                 // It sends no Account Query, by which its predecessor could know of it.
-                let mut successor = Piped::start(client.arg("--first-ref=1000"));
+                self.successor_number += 1_000;
+                client.arg(format!("--first-ref={}", self.successor_number));
+                let mut successor = Piped::start(&mut client);
                 successor.ask("", "logged in");
                 self.successor = Some(successor);
             }
