@@ -168,7 +168,7 @@ fn take_steps<Node: Starting>(
     let running = Control { durability, ..state };
     let journal = thread::scope(|scope| {
         let hot_events = scope.spawn(|| events.use_hot_segments(&config.logs().hot));
-        let journal = record_run(config, &mut node, &mut control, running, is_volatile)?;
+        let journal = record_run(config, &mut node, &mut control, &running, is_volatile)?;
         hot_events.join().unwrap_or_else(|panic| resume_unwind(panic))?;
         Ok::<_, NodeError>(journal)
     })?;
@@ -220,7 +220,7 @@ fn record_run(
     config: &Config,
     node: &mut impl Starting,
     control: &mut ControlFile,
-    state: Control,
+    state: &Control,
     is_volatile: bool,
 ) -> Result<Option<JournalMonitor>, NodeError> {
     node.use_hot_segments(&config.logs().hot)?;
@@ -236,7 +236,7 @@ fn record_run(
         clean: false,
         journal: journal.map(Journal::id),
         is_in_step: journal.is_some(),
-        ..state
+        ..*state
     })?;
     journal.map_or(Ok(()), Journal::note_id_is_recorded)?;
     Ok(journal.map(Journal::monitor))
