@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use std::fs::{self, File};
 use std::io::Write as _;
 use std::net::{Ipv4Addr, SocketAddr};
-use std::os::unix::fs::FileExt as _;
+use std::os::unix::fs::{FileExt as _, symlink};
 use std::os::unix::process::CommandExt as _;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
@@ -13,6 +13,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use rialto_runtime::counters::CounterReader;
 use rialto_runtime::sys::log_memory::remove_with_hot_segments;
+use rialto_runtime::sys::log_positions::HOT_LINK;
 
 use crate::disks::FileSystem;
 use crate::faults::Fault;
@@ -275,6 +276,24 @@ impl Hosts {
             HOSTS.into_iter().chain(SPARES).try_for_each(|host| hosts.give_disk(host))?;
         }
         Ok(hosts)
+    }
+
+    /// Lets the links of a host's logs lead the checker to their hot segments too, if the host has
+    /// a `/dev/shm` of its own.
+    pub(crate) fn share_hot_segments(&self, host: u32) -> Result<(), Failure> {
+        if !HAS_CARDS.load(Ordering::Relaxed) {
+            return Ok(());
+        }
+        for log in ["commands", "events"] {
+            let link = self.site.logs(host).join(log).join(HOT_LINK);
+            let Ok(on_host) = link.read_link() else { continue };
+            let name = on_host.strip_prefix("/dev/shm")?;
+            let here = Path::new(&format!("/dev/shm/rialto-host{host}")).join(name);
+            // Another host's log may have had this name.
+            let _absent = fs::remove_file(&on_host);
+            symlink(here, &on_host)?;
+        }
+        Ok(())
     }
 
     /// Gives the checker a host's boot id, because a reader ignores the logs of another boot.

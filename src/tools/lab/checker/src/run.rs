@@ -47,6 +47,7 @@ impl Venue {
         self.crashes.extend(self.hosts.restart_ended()?);
         for host in HOSTS.into_iter().filter(|host| self.hosts.hung != Some(*host)) {
             self.hosts.share_boot_id(host)?;
+            self.hosts.share_hot_segments(host)?;
             self.witness.read(host, &self.hosts.site.logs(host))?;
         }
         Ok(())
