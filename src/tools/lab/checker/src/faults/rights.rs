@@ -9,7 +9,8 @@ use crate::clients::rest::Key;
 use crate::clients::{Shared, fix, ouch};
 use crate::hosts::HOSTS;
 use crate::market::{
-    BURSTER, COPY, FIX, FIX_RUNAWAY, OPERATOR, OUCH, OUCH_RUNAWAY, PARKER, QUICKFIX, SPARE, UFO,
+    BURSTER, COPY, FIX, FIX_RUNAWAY, OPERATOR, OUCH, OUCH_RUNAWAY, PARKER, QUICKFIX, REPLAYER,
+    SPARE, UFO,
 };
 use crate::records::{Hold, Payment, Revocation, Transfer, now};
 use crate::rules::IN_FLIGHT_MS;
@@ -200,6 +201,7 @@ impl Run {
             BURSTER.port,
             OUCH_RUNAWAY.port,
             FIX_RUNAWAY.port,
+            REPLAYER,
             OPERATOR,
         ] {
             self.replace_secret(host, port)?;
