@@ -2,18 +2,9 @@
 //! extreme ones here, and an engine that accepts the result must get through a further day.
 
 use super::script;
+use super::snapshot::SMALL;
 use super::world::{SEED, SEGMENT_BYTES, World};
-use crate::{Capacity, Engine, FrameList};
-
-const CAPACITY: Capacity = Capacity {
-    orders: 4_096,
-    balances: 64,
-    currencies: 2,
-    firms: 4,
-    ports: 8,
-    accounts: 8,
-    instruments: 4,
-};
+use crate::{Engine, FrameList};
 
 /// Fills every part of a snapshot.
 const BEFORE: &str = "\
@@ -74,7 +65,7 @@ mod long {
 }
 
 fn no_number_causes_a_panic(bits: &[u32]) {
-    let mut world = World::with(CAPACITY);
+    let mut world = World::with(SMALL);
     for line in script::lines(include_str!("../../../tests/golden/market.txt")) {
         play(&mut world, line);
     }
@@ -84,7 +75,7 @@ fn no_number_causes_a_panic(bits: &[u32]) {
     play(&mut world, AFTER);
     let frames = &world.command_log.0[frames_before..];
 
-    let limits = CAPACITY.limits(SEGMENT_BYTES);
+    let limits = SMALL.limits(SEGMENT_BYTES);
     let mut accepted = 0;
     let mut panics = Vec::new();
     for at in 0..snapshot.len() {

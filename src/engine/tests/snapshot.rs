@@ -128,7 +128,7 @@ fn every_scenario_gives_the_same_events_with_engines_restored_from_snapshots() {
 }
 
 /// The capacity of a small venue, the same as in the fuzz tests.
-const SMALL: Capacity = Capacity {
+pub(super) const SMALL: Capacity = Capacity {
     orders: 4_096,
     balances: 64,
     currencies: 2,
