@@ -24,7 +24,7 @@ def main() -> None:
     archive.execute((SERVICES / "archive/views/duckdb.sql").read_text())
     print_views("archive", archive)
 
-    reporter, schema = sqlite3.connect(":memory:"), ROOT / "src/libraries/reports/schema"
+    reporter, schema = sqlite3.connect(":memory:"), ROOT / "src/services/shared/reports/schema"
     versions = sorted(schema.glob("[0-9]*.sql"), key=lambda file: int(file.stem))
     for file in *versions, schema / "views.sql":
         reporter.executescript(file.read_text())

@@ -60,7 +60,7 @@ fn every_table_and_the_feed_agree_with_the_history() {
     assert_eq!(Vec::from_iter(filled).join(" "), compared, "compare a new table here");
     // A table without rows may have no file.
     let declared =
-        include_str!("../../../../libraries/day_archive/src/rows.rs").split("Row in \"").skip(1);
+        include_str!("../../../shared/day_archive/src/rows.rs").split("Row in \"").skip(1);
     for table in declared.map(|rest| rest.split_once('"').unwrap().0) {
         assert!(compared.split(' ').any(|it| it == table), "the history has no row of {table}");
     }

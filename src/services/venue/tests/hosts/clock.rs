@@ -8,7 +8,7 @@ use rialto_runtime::agent::real_time;
 use rialto_site::{Scratch, succeeds};
 
 /// A library that adds the seconds in a file to the system's clock.
-const LIBRARY: &str = include_str!("../../../../tools/lab/checker/src/clock.c");
+const LIBRARY: &str = include_str!("../../../../../tests/checker/src/clock.c");
 
 /// Confined companions cannot read the library, and keep the real clock.
 pub(crate) struct TestClock(Scratch);

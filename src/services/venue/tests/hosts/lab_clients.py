@@ -204,7 +204,7 @@ class QuickFix(Broker):
         if heartbeat_s:
             settings += f"HeartBtInt={heartbeat_s}\n"
         (HOSTS / f"{port}.cfg").write_text(settings)
-        pipe = SOURCE / "src/tools/lab/checker/src/clients/pipe.py"
+        pipe = SOURCE / "tests/checker/src/clients/pipe.py"
         command = [sys.executable, "-B", pipe, f"{port}.cfg"]
         engine = subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)
         self.requests, self.answers = pipes(engine)

@@ -23,7 +23,7 @@ use crate::{Arguments, Durability, Failure, market};
 pub(crate) const HOSTS: [u32; 3] = [1, 2, 3];
 /// Hosts that are empty, except during a fault.
 pub(crate) const SPARES: [u32; 2] = [4, 5];
-const UNIT: &str = include_str!("../../../../../hwconfig/systemd/rialto.service");
+const UNIT: &str = include_str!("../../../hwconfig/systemd/rialto.service");
 
 /// Gives this mount namespace an `/etc` that has the directory `rialto`, and lacks the package's
 /// user, to whom `rialto init` would give the files.

@@ -301,7 +301,7 @@ impl Site {
             ));
         }
         if setup.tls {
-            let files = concat!(env!("CARGO_MANIFEST_DIR"), "/../../../../tests/tls");
+            let files = concat!(env!("CARGO_MANIFEST_DIR"), "/../tls");
             config = config.with(&format!(
                 "[order_entry.tls]
                  listen = '{tls}'

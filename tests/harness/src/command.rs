@@ -41,7 +41,7 @@ pub fn installed(program: &str, package: &str) -> Command {
 /// The Python interpreter that has the third-party packages. Panics if it is not installed.
 #[track_caller]
 pub fn python() -> Command {
-    let program = concat!(env!("CARGO_MANIFEST_DIR"), "/../../../../.python/bin/python");
+    let program = concat!(env!("CARGO_MANIFEST_DIR"), "/../../.python/bin/python");
     assert!(Path::new(program).exists(), ".python is missing: run `make setup-test`");
     command(program)
 }

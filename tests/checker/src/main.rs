@@ -44,7 +44,7 @@ use crate::run::Run;
 
 type Failure = Box<dyn std::error::Error + Send + Sync>;
 
-const LAB: &str = include_str!("../../../../../hwconfig/lab.sh");
+const LAB: &str = include_str!("../../../hwconfig/lab.sh");
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 enum Durability {

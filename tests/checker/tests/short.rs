@@ -8,7 +8,7 @@ use std::process::{Command, Stdio};
 
 use serde_json::{Value, json};
 
-const PYTHON: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../../../.python/bin/python");
+const PYTHON: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../.python/bin/python");
 
 #[test]
 fn a_venue_keeps_its_rules_under_faults_and_the_rules_find_planted_ones() {
@@ -74,7 +74,7 @@ mod long {
 
     #[test]
     fn a_venue_of_the_last_release_with_dpdk_and_aeron_is_upgraded_under_load() {
-        let script = concat!(env!("CARGO_MANIFEST_DIR"), "/../../../../tests/released/program.sh");
+        let script = concat!(env!("CARGO_MANIFEST_DIR"), "/../released/program.sh");
         let built = Command::new(script).stderr(Stdio::inherit()).output().unwrap();
         assert!(built.status.success());
         let program = String::from_utf8(built.stdout).unwrap();

@@ -77,7 +77,7 @@ pub use {
 };
 
 /// The text of `hwconfig/market-small.toml`.
-pub const SMALL_MARKET: &str = include_str!("../../../../../hwconfig/market-small.toml");
+pub const SMALL_MARKET: &str = include_str!("../../../hwconfig/market-small.toml");
 
 /// Has a program write checkpoints in a day as short as a test's.
 pub fn checkpoint_often(command: &mut Command) -> &mut Command {

@@ -433,7 +433,7 @@ mod tests {
             lines::<PayoutRow>(),
         ];
         let page =
-            concat!(env!("CARGO_MANIFEST_DIR"), "/../../../docs/reference/formats/parquet.md");
+            concat!(env!("CARGO_MANIFEST_DIR"), "/../../../../docs/reference/formats/parquet.md");
         let page = std::fs::read_to_string(page).unwrap();
         let (_, tables) = page.split_once("\n## `").unwrap();
         let mut page = Vec::new();
