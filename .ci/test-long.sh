@@ -16,7 +16,7 @@ echo "RIALTO_SEED=$RIALTO_SEED"
 # The tests that make their inputs from RIALTO_SEED, which is always the same in the other tiers.
 SEEDED='binary(=fuzz) | binary(=event_store) | package(=rialto-net) | package(=rialto-lab)'
 SEEDED+=' | package(=rialto-local) | package(=rialto-workloads)'
-SEEDED+=' | package(=rialto-site) | test(/^(lived_in|ends|fairness|regulators)::/)'
+SEEDED+=' | package(=rialto-harness) | test(/^(lived_in|ends|fairness|regulators)::/)'
 SEEDED+=' | binary(=node) & test(/^(lossy|sessions|bad_input|one_bad_file|recovery|upgrade)::/)'
 # Those that get their inputs from proptest.
 PROPERTIES='package(=rialto-engine) | package(=rialto-protocol) | package(=rialto-gateway)'

@@ -6,7 +6,7 @@ source "$(dirname "$0")/steps.sh"
 # The workspace less the libraries around the core. Unlike a list of the core's packages, this gives
 # dependencies the features that they have in `make test-all`, which then reuses them.
 CORE=(--workspace --locked)
-CORE+=(--exclude=rialto-{admin,broker,cli,day-archive,desk,manual,replay,reports,sandbox,site,top})
+CORE+=(--exclude=rialto-{admin,broker,cli,console,day-archive,desk,harness,replay,reports,sandbox,top})
 
 output=${CARGO_TARGET_DIR:-target}/test-output.txt
 passed=0

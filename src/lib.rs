@@ -76,7 +76,7 @@ pub mod agent {
 /// Counters of a running node, which other processes read from a memory-mapped file.
 #[doc(hidden)]
 pub mod counters {
-    pub use rialto_meanings::*;
+    pub use rialto_console::counters::*;
     pub use rialto_runtime::counters::*;
 }
 
@@ -91,7 +91,7 @@ pub mod sys {
 /// The commands of `rialto`: each parses its arguments, calls the library and prints the result.
 #[doc(hidden)]
 pub mod cli {
-    pub use rialto_admin::{market, written};
+    pub use rialto_admin::market;
     pub use rialto_cli::*;
     pub use rialto_lab::demo;
     pub use rialto_runtime::logging;

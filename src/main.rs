@@ -131,7 +131,8 @@ fn main() -> ExitCode {
         fail("rialto", error);
         return ExitCode::FAILURE;
     }
-    let done = run(arguments.command).and_then(|status| Ok(cli::written().map(|()| status)?));
+    let done = run(arguments.command)
+        .and_then(|status| Ok(rialto_console::output::written().map(|()| status)?));
     done.unwrap_or_else(|error| {
         fail("rialto", cli::manual::wrapped_error(error));
         ExitCode::FAILURE

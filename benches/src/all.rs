@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 use std::process::Stdio;
 use std::time::Instant;
 
+use rialto_console::eprintln;
 use serde_json::{Map, Value, json};
 
 use crate::error::BenchError;

@@ -14,7 +14,7 @@ use rialto::event_store::{SnapshotFileError, StoreError};
 use rialto::market_data::views::ViewError;
 #[cfg(feature = "dpdk")]
 use rialto::sys::dpdk::DpdkError;
-use rialto_admin::OutputError;
+use rialto_console::output::OutputError;
 use rialto_lab::LabError;
 use rialto_local::children::ProcessError;
 use rialto_restart::RestartError;

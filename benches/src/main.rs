@@ -4,10 +4,7 @@
 //!
 //! A module here is a bench, with its arguments, its measurements and its report. The module
 //! `harness` is what they share, and makes of each result what the user wants.
-
-// For `println!` and its like, which do not panic on a closed pipe.
-#[macro_use]
-extern crate rialto_admin;
+#![warn(clippy::print_stderr)]
 
 mod all;
 mod api;
@@ -118,13 +115,13 @@ enum Bench {
 }
 
 fn main() -> ExitCode {
-    rialto_manual::on_request::<Arguments>(programs::THIS);
-    let arguments = rialto_manual::help::parse::<Arguments>();
+    rialto_console::manual::on_request::<Arguments>(programs::THIS);
+    let arguments = rialto_console::help::parse::<Arguments>();
     if let Err(error) = arguments.log.start_with("warn", std::io::stderr) {
         fail("rialto", error);
         return ExitCode::FAILURE;
     }
-    match run(&arguments.bench).and_then(|()| Ok(rialto_admin::written()?)) {
+    match run(&arguments.bench).and_then(|()| Ok(rialto_console::output::written()?)) {
         Ok(()) => ExitCode::SUCCESS,
         Err(error) => {
             fail("rialto", error);

@@ -8,6 +8,7 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
+use rialto_console::println;
 use serde::Deserialize as _;
 use serde_json::{Value, json};
 

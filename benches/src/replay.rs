@@ -15,7 +15,7 @@ use std::time::Instant;
 
 use rialto::cli::replay::count_messages;
 use rialto::client::{BookBuilder, Update, Venue};
-use rialto_site::{Port, Random};
+use rialto_harness::{Port, Random};
 use serde_json::{Value, json};
 
 use crate::error::BenchError;

@@ -1,9 +1,6 @@
-//! Administration of a running node, for `rialto market` and `rialto desk`, and what all commands
-//! share: their output, and units as text.
-
-// First, because the modules below use its macros.
-#[macro_use]
-pub mod output;
+//! Administration of a running node, for `rialto market` and `rialto desk`, and the units of the
+//! market as text.
+#![warn(clippy::print_stderr)]
 
 mod error;
 pub mod market;
@@ -13,7 +10,6 @@ use std::path::Path;
 
 pub use error::AdminError;
 use error::quiet_end;
-pub use output::{OutputError, written};
 use rialto_config::secrets::PortSecrets;
 use rialto_protocol::types::{PortName, PortSecret};
 

@@ -14,7 +14,7 @@ use rialto::net::udp::UdpHeader;
 use rialto::node::Request;
 use rialto::types::{SessionId, Side};
 use rialto::wire::ouch::{Enter, Options};
-use rialto_site::{
+use rialto_harness::{
     Broker, Node, QUICK_MS, Running, STEADY_MS, Scratch, Setup, Site, counter, eventually,
     installed, must_say, order, signal, wait_for,
 };
@@ -42,7 +42,7 @@ fn a_node_without_its_second_port_does_not_start_and_names_the_key() {
             let site = Site::new(&setup);
             load_or_create_cluster_key(&site.disk.join("control/cluster.key")).unwrap();
             site.configure(&format!("[cluster]\n{MEMBERS}\ndpdk.device = '{device}'"));
-            let said = rialto_site::fails(&mut site.command());
+            let said = rialto_harness::fails(&mut site.command());
             must_say(&said, &["the cluster's port, [cluster.dpdk]", why]);
         }
     });

@@ -1,6 +1,6 @@
 //! `rialto cluster drill`: whatever happens to a leader, no order is lost or doubled.
 
-use rialto_site::{Scratch, prints, rialto};
+use rialto_harness::{Scratch, prints, rialto};
 use serde_json::Value;
 
 /// Runs a drill with these numbers of faults, and returns its report.

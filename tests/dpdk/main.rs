@@ -26,7 +26,7 @@ mod unprivileged;
 use std::fs;
 use std::path::Path;
 
-use rialto_site::{NodeConfig, Scratch};
+use rialto_harness::{NodeConfig, Scratch};
 
 const LAB: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/hwconfig/lab.sh");
 const MARKET: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/hwconfig/market-small.toml");

@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use rialto::net::{Device as _, DpdkDevice, PortSettings, Ports};
 use rialto::types::{SessionId, Side};
-use rialto_site::{Broker, credentials, eventually, signal, wait_for};
+use rialto_harness::{Broker, credentials, eventually, signal, wait_for};
 use serde_json::Value;
 
 use crate::lab::{

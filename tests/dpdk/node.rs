@@ -8,7 +8,7 @@ use rialto::client::ClientError;
 use rialto::counters::CounterReader;
 use rialto::net::steering::{PLACES, Spread};
 use rialto::types::{SessionId, Side};
-use rialto_site::{Broker, Running, Scratch, credentials, eventually, order};
+use rialto_harness::{Broker, Running, Scratch, credentials, eventually, order};
 
 use crate::lab::{
     BESIDE_THE_SERVER, BEYOND_THE_WIRE, OURS, PATIENCE, apart, both_ends, repeated_syns,

@@ -3,7 +3,7 @@
 
 use std::process::Command;
 
-use rialto_site::Scratch;
+use rialto_harness::Scratch;
 
 use crate::{LAB, with_node_files};
 
@@ -35,7 +35,7 @@ fn a_missing_driver_is_named() {
     let directory = with_node_files(Scratch::on_disk(), changes);
     let mut command = Command::new(LAB);
     command.arg(env!("CARGO_BIN_EXE_rialto")).args(["port-test", "--peer", "10.9.0.2", "--config"]);
-    let said = rialto_site::fails(command.arg("node.toml").current_dir(&directory));
+    let said = rialto_harness::fails(command.arg("node.toml").current_dir(&directory));
     assert!(said.contains("has no driver net_absent") && !said.contains("hugepages"), "{said}");
 }
 

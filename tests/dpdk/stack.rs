@@ -10,7 +10,7 @@ use rialto::net::ipv4::{Ipv4Header, checksum, sum};
 use rialto::net::stack::Counters;
 use rialto::net::{Transport, WithEcho};
 use rialto::types::Nanos;
-use rialto_site::eventually;
+use rialto_harness::eventually;
 use socket2::{Domain, Protocol, Socket, Type};
 
 use crate::lab::{

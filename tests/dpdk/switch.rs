@@ -29,7 +29,7 @@ pub(crate) struct Switches {
 /// The Ethernet address of an IPv4 multicast group begins with this.
 const IPV4_GROUP: [u8; 3] = [0x01, 0x00, 0x5E];
 
-type Switch = rialto_site::Switch<DpdkDevice>;
+type Switch = rialto_harness::Switch<DpdkDevice>;
 
 impl Switches {
     /// Opens these devices of the brokers' network and of the nodes' network.

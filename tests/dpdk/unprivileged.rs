@@ -3,7 +3,7 @@
 
 use std::process::Command;
 
-use rialto_site::Scratch;
+use rialto_harness::Scratch;
 
 use crate::{LAB, with_node_files};
 

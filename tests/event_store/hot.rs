@@ -9,7 +9,7 @@ use rialto::event_store::{
     Durability, HotPlace, IndexedWriter, Reader, StoreError, Watermark, Writer,
 };
 use rialto::types::Position;
-use rialto_site::eventually;
+use rialto_harness::eventually;
 
 use super::{SEGMENT, Scratch, append_to, commit, commit_all, next_frame, open, options, record};
 

@@ -27,7 +27,7 @@ const SEGMENT: u64 = 1 << 20;
 /// A temporary directory for a test.
 struct Scratch(
     PathBuf,
-    #[expect(dead_code, reason = "removes the directory")] rialto_site::Scratch,
+    #[expect(dead_code, reason = "removes the directory")] rialto_harness::Scratch,
 );
 
 impl Scratch {
@@ -41,7 +41,7 @@ impl Scratch {
     }
 
     fn within(parent: &Path) -> Self {
-        let directory = rialto_site::Scratch::within(parent).unwrap();
+        let directory = rialto_harness::Scratch::within(parent).unwrap();
         Self(directory.to_path_buf(), directory)
     }
 

@@ -238,7 +238,7 @@ fn fill_the_disk(directory: &Path) {
     assert_eq!(*need, SEGMENT);
     assert!(*free < SEGMENT);
     // The thread that prepares segments tries again by itself, and fails again.
-    rialto_site::eventually("the incomplete segment is removed", || !path.exists());
+    rialto_harness::eventually("the incomplete segment is removed", || !path.exists());
     let end = *writer.chain();
     let (header, payload) = next_frame(&writer, 100);
     assert!(matches!(writer.append(&header, &payload), Err(StoreError::NoSpace { .. })));

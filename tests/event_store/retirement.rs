@@ -30,7 +30,7 @@ fn retire(scratch: &Scratch, writer: &mut Writer, position: u64, gone: std::ops:
     // Segments are removed when the next one is created.
     let segment = writer.chain().end.0 / SEGMENT;
     fill_to(writer, (segment + 1) * SEGMENT + 100);
-    rialto_site::eventually("the segments are removed", || {
+    rialto_harness::eventually("the segments are removed", || {
         !gone.clone().any(|number| scratch.segment(number).exists())
             && scratch.segment(segment + 2).exists()
     });

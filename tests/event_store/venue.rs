@@ -6,7 +6,7 @@ use rialto::engine::{Capacity, Engine, IndexSeed, SAMPLE_INTERVAL, StateSample};
 use rialto::event_store::{LogKind, Options, Writer};
 use rialto::types::command::*;
 use rialto::types::*;
-use rialto_site::commands::At;
+use rialto_harness::commands::At;
 use zerocopy::FromZeros as _;
 
 use super::{SEGMENT, Scratch};

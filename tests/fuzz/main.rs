@@ -25,7 +25,7 @@ use std::path::Path;
 /// Gives `target` the files of `tests/corpus/NAME`, and `rounds` mutations of them.
 fn replay(name: &str, target: fn(&[u8]), rounds: usize) {
     let corpus = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/corpus").join(name);
-    rialto_site::corpus::replay(&corpus, target, rounds);
+    rialto_harness::corpus::replay(&corpus, target, rounds);
 }
 
 #[test]

@@ -5,7 +5,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use rialto::wire::ufo::Upstream;
-use rialto_site::{Broker, Node, SOON, Setup, Site, eventually, must_say};
+use rialto_harness::{Broker, Node, SOON, Setup, Site, eventually, must_say};
 
 use crate::raw::{Raw, login_packet};
 use crate::ufo::{MOMENT, Peer, again, login};

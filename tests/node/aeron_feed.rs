@@ -12,7 +12,7 @@ use std::time::Instant;
 
 use rialto::client::BookBuilder;
 use rialto::types::BookDumpHeader;
-use rialto_site::{
+use rialto_harness::{
     Broker, Node, Port, Running, SOON, Scratch, Setup, Site, Small, eventually, fails, must_say,
     rialto,
 };
@@ -178,7 +178,7 @@ mod long {
     use std::thread;
     use std::time::Duration;
 
-    use rialto_site::{FAILOVER_MS, STEADY_MS};
+    use rialto_harness::{FAILOVER_MS, STEADY_MS};
 
     use super::*;
     use crate::cluster::Cluster;

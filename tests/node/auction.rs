@@ -4,7 +4,7 @@
 use rialto::agent::real_time;
 use rialto::types::Side;
 use rialto::wire::ouch::Enter;
-use rialto_site::{Broker, Node, Outcome as _, Setup, order};
+use rialto_harness::{Broker, Node, Outcome as _, Setup, order};
 
 use crate::feed::Subscriber;
 use crate::replay::{Replay, last_feed_sequence, read_log};

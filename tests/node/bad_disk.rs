@@ -13,7 +13,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering::SeqCst};
 use std::{env, thread};
 
-use rialto_site::{installed, prints};
+use rialto_harness::{installed, prints};
 
 const BLOCK_BYTES: u64 = 4_096;
 const WRITE_BYTES_MAX: u32 = 128 << 10;

@@ -3,7 +3,7 @@
 
 use rialto::types::{SessionId, Side};
 use rialto::wire::soup::{LoginAccepted, LoginReject, Packet};
-use rialto_site::{Broker, CONNECTIONS_MAX, Node, Random, Setup, Site, order};
+use rialto_harness::{Broker, CONNECTIONS_MAX, Node, Random, Setup, Site, order};
 
 use crate::raw::{Raw, enter_message, enter_packet, login_packet, unsequenced};
 use crate::replay::stop_and_replay;

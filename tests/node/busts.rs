@@ -6,7 +6,7 @@ use crate::replay::{last_feed_sequence, read_log, stop_and_replay};
 
 use rialto::types::event::Event;
 use rialto::types::{AccountId, CurrencyId};
-use rialto_site::{Broker, Node, Outcome as _, Setup, must_say};
+use rialto_harness::{Broker, Node, Outcome as _, Setup, must_say};
 
 #[test]
 fn a_trade_is_corrected_then_busted_and_both_sides_are_informed() {

@@ -5,7 +5,7 @@ use std::io::{BufRead as _, BufReader, Write as _};
 use std::process::{Command, Output, Stdio};
 
 use rialto::wire::ouch::{Options, Outbound};
-use rialto_site::{Broker, Node, Setup, Site, eventually, rialto};
+use rialto_harness::{Broker, Node, Setup, Site, eventually, rialto};
 use serde_json::Value;
 
 use crate::operator::Operator;

@@ -7,7 +7,7 @@ use rialto::engine::FrameList;
 use rialto::types::event::Event;
 use rialto::types::{AccountId, ClientOrderId, OrderRef, SessionId, Side};
 use rialto::wire::ouch::{Enter, Options};
-use rialto_site::{Broker, Logs, Node, Setup, order, rialto, succeeds};
+use rialto_harness::{Broker, Logs, Node, Setup, order, rialto, succeeds};
 
 use crate::cluster::Cluster;
 use crate::released::site_of;

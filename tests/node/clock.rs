@@ -4,7 +4,7 @@
 use rialto::event_store::{LogKind, Options, Writer};
 use rialto::types::command::{CommandHeader, Tick};
 use rialto::types::{Cause, FrameKind, Nanos, Record as _};
-use rialto_site::{Broker, Node, Setup, eventually};
+use rialto_harness::{Broker, Node, Setup, eventually};
 
 use crate::replay::{read_log, stop_and_replay};
 

@@ -8,7 +8,7 @@ use std::{fs, thread};
 use rialto::client::{ClientError, FeedSocket};
 use rialto::config::secrets::load_or_create_cluster_key;
 use rialto::types::{Position, SessionId};
-use rialto_site::{
+use rialto_harness::{
     Broker, FAILOVER_MS, Logs, Node, NodeConfig, Outcome as _, PLACEMENTS, Port, QUICK_MS, SOON,
     STEADY_MS, Scratch, Setup, Site, counter, eventually, must_say, rialto, run, wait_for,
 };

@@ -3,7 +3,7 @@
 use std::fs::{self, File};
 
 use rialto::sys::file::drop_cached;
-use rialto_site::{Broker, Logs, Node, Setup, wait_for};
+use rialto_harness::{Broker, Logs, Node, Setup, wait_for};
 
 /// How often the node's threads with this name have waited for the disk.
 fn major_faults(node: &Node, name: &str) -> u64 {

@@ -2,7 +2,7 @@
 
 use std::path::PathBuf;
 
-use rialto_site::{Node, Running, Setup, Site, eventually, must_say, rialto, succeeds};
+use rialto_harness::{Node, Running, Setup, Site, eventually, must_say, rialto, succeeds};
 use serde_json::Value;
 
 use crate::client::client;

@@ -3,8 +3,8 @@
 use std::fs;
 use std::os::unix::fs::PermissionsExt as _;
 
-use rialto_site::process::{is_running, stat};
-use rialto_site::{Broker, Node, Setup, Site, eventually, signal};
+use rialto_harness::process::{is_running, stat};
+use rialto_harness::{Broker, Node, Setup, Site, eventually, signal};
 
 #[test]
 fn a_node_starts_its_companions_again_and_trades_without_them() {

@@ -7,7 +7,7 @@ use std::path::PathBuf;
 
 use rialto::event_store::{Control, ControlFile, Reader, Snapshots};
 use rialto::types::Position;
-use rialto_site::{Logs, Node, Outcome as _, QUICK_MS, Setup, eventually, must_say, wait_for};
+use rialto_harness::{Logs, Node, Outcome as _, QUICK_MS, Setup, eventually, must_say, wait_for};
 
 use crate::cluster::Cluster;
 use crate::recovery::{control_of, lose_power};

@@ -6,7 +6,7 @@ use rialto::client::ClientError;
 use rialto::types::event::Event;
 use rialto::types::{AccountStatus, AssetKind, SessionId, Side};
 use rialto::wire::soup::LoginReject;
-use rialto_site::{Broker, Node, Outcome as _, immediate, order, rialto, run};
+use rialto_harness::{Broker, Node, Outcome as _, immediate, order, rialto, run};
 
 use crate::operator::{Operator, today};
 use crate::raw::{Raw, enter_packet, login_packet};

@@ -2,7 +2,7 @@
 
 use rialto::types::{AccountId, Side};
 use rialto::wire::ouch::{Options, Outbound};
-use rialto_site::{Broker, Node, order, said};
+use rialto_harness::{Broker, Node, order, said};
 
 use crate::raw::{Raw, enter_packet};
 

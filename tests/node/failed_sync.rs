@@ -6,7 +6,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use rialto::event_store::Control;
-use rialto_site::{
+use rialto_harness::{
     Broker, Logs, Node, Outcome as _, STEADY_MS, Setup, Site, eventually, installed, must_say,
     rialto, run,
 };
@@ -277,7 +277,7 @@ fn both_logs_are_synced_before_a_snapshot_replaces_an_older_one() {
 
 #[test]
 fn a_node_whose_disk_hangs_says_so_until_the_disk_recovers() {
-    rialto_site::keep_users_deadlines();
+    rialto_harness::keep_users_deadlines();
     let mut site = Site::new(&Setup { logs: Logs::BehindOnDisk, ..Setup::default() });
     let [_, stalls] = give_bad_disk(&mut site);
     let node = Node::start_at(site);
@@ -290,7 +290,7 @@ fn a_node_whose_disk_hangs_says_so_until_the_disk_recovers() {
 
 #[test]
 fn a_node_notices_that_its_main_thread_waits_for_a_file() {
-    rialto_site::keep_users_deadlines();
+    rialto_harness::keep_users_deadlines();
     let node = Node::start();
     // The list of errors is written under this name, and a pipe without a reader does not open.
     let pipe = node.site.logs.join("errors.new");

@@ -8,7 +8,7 @@ use std::time::Duration;
 use rialto::client::{BookBuilder, FeedItem, FeedOrder, FeedSocket};
 use rialto::types::{BookDumpHeader, SessionId};
 use rialto::wire::mold::{Body, Packet};
-use rialto_site::{
+use rialto_harness::{
     Broker, Node, PLACEMENTS, SOON, Setup, Site, eventually, fails, must_say, rialto, succeeds,
 };
 

@@ -2,7 +2,7 @@
 //! entry. The firm's drop copy receives the results; other firms notice nothing.
 
 use rialto::types::Symbol;
-use rialto_site::{Broker, Node, WAYS};
+use rialto_harness::{Broker, Node, WAYS};
 
 use crate::drop_copy::must_copy;
 

@@ -8,7 +8,7 @@ use std::process::Command;
 
 use rialto::sys::file::used_percent;
 use rialto::types::SessionId;
-use rialto_site::{
+use rialto_harness::{
     Broker, Caller, FAILOVER_MS, Logs, Node, Running, Setup, Small, eventually, rialto,
 };
 
@@ -85,7 +85,7 @@ fn a_filling_disk_warns_of_the_reporter_only_when_unread_segments_are_released()
     let retention = "keep = \"needed\"\nreporter = true";
     let node = Node::start_with(&Setup { retention, small: setup().small, ..retention::setup() });
     fill(&node, 81);
-    let behind = || rialto_site::counter(&node.sees(&node.site.logs), "reporter.behind_bytes");
+    let behind = || rialto_harness::counter(&node.sees(&node.site.logs), "reporter.behind_bytes");
     let mut alfa = Broker::greeted(&node, "ALFA01");
     for _ in 0..3 {
         let before = behind();
@@ -123,7 +123,7 @@ fn when_all_disks_are_full_the_leader_stays_and_takes_cancels_until_another_has_
     let (leader, mut alfa) = cluster.traded();
     let counter = |at: usize, name: &str| {
         let node = &cluster.nodes[at];
-        rialto_site::counter(&node.sees(&node.site.logs), name).unwrap()
+        rialto_harness::counter(&node.sees(&node.site.logs), name).unwrap()
     };
     let [one, other] = [(leader + 1) % 3, (leader + 2) % 3];
     let fillers = [one, other, leader].map(|at| fill(&cluster.nodes[at], 96));

@@ -1,7 +1,7 @@
 //! Clusters whose leader sends commands to a multicast group, `cluster.group`.
 
 use rialto::types::SessionId;
-use rialto_site::{FAILOVER_MS, Node, Port, STEADY_MS, Setup, eventually};
+use rialto_harness::{FAILOVER_MS, Node, Port, STEADY_MS, Setup, eventually};
 
 use crate::cluster::Cluster;
 
@@ -35,7 +35,7 @@ fn commands_go_once_to_the_group_also_from_the_next_leader() {
 }
 
 /// Starts three voters, of which `adapt` changes the third, and has the quorum depend on that one.
-fn trade_beside(adapt: impl Fn(&mut rialto_site::Site, &Port)) {
+fn trade_beside(adapt: impl Fn(&mut rialto_harness::Site, &Port)) {
     let port = Port::claim();
     let mut cluster = Cluster::unstarted("");
     let site = |host| {
@@ -72,7 +72,7 @@ fn a_host_that_does_not_receive_the_group_is_named_and_gets_its_own_copy() {
 #[cfg(feature = "aeron")]
 #[test]
 fn every_host_names_a_follower_that_does_not_receive_aerons_multicast() {
-    use rialto_site::Scratch;
+    use rialto_harness::Scratch;
 
     let port = Port::claim();
     let shared = Scratch::in_memory();
@@ -117,7 +117,7 @@ fn every_host_names_a_follower_that_does_not_receive_aerons_multicast() {
 mod long {
     use std::process::Command;
 
-    use rialto_site::prints;
+    use rialto_harness::prints;
 
     #[test]
     fn a_node_of_the_last_release_follows_a_leader_with_a_group() {

@@ -8,7 +8,7 @@ use std::{env, fs, thread};
 use rialto::client::Credentials;
 use rialto::counters::COUNTERS_FILE;
 use rialto::types::SessionId;
-use rialto_site::{
+use rialto_harness::{
     Broker, FAILOVER_MS, Logs, Node, Outcome as _, QUICK_MS, STEADY_MS, Setup, Site, eventually,
     must_say, rialto, run, succeeds, wait_for,
 };

@@ -6,7 +6,7 @@ use std::os::unix::fs::PermissionsExt as _;
 use std::process::Command;
 
 use rialto::counters::CounterReader;
-use rialto_site::{Logs, Node, Setup, Site, eventually, fails, must_say, succeeds};
+use rialto_harness::{Logs, Node, Setup, Site, eventually, fails, must_say, succeeds};
 
 use crate::traffic::Traffic;
 

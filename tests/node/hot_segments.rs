@@ -4,7 +4,7 @@ use std::path::PathBuf;
 use std::{fs, thread};
 
 use rialto::sys::log_memory::remove_hot_segments;
-use rialto_site::{
+use rialto_harness::{
     Broker, Logs, Node, Setup, Site, Small, eventually, fails, must_say, rialto, run,
 };
 

@@ -4,7 +4,7 @@
 use std::fs;
 
 use rialto::event_store::Identity;
-use rialto_site::{
+use rialto_harness::{
     FAILOVER_MS, Logs, Node, Outcome as _, QUICK_MS, STEADY_MS, Setup, Site, eventually, rialto,
     run, wait_for,
 };
@@ -126,7 +126,7 @@ pub(crate) mod long {
 
     use rialto::engine::VERSION_MAX;
     use rialto::types::SessionId;
-    use rialto_site::prints;
+    use rialto_harness::prints;
 
     use super::*;
 

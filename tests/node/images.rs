@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use rialto::event_store::Control;
 use rialto::types::SessionId;
-use rialto_site::{Node, Setup, Site, eventually};
+use rialto_harness::{Node, Setup, Site, eventually};
 
 use crate::cluster::Cluster;
 use crate::replay::read_log;

@@ -8,7 +8,7 @@ use std::process::Command;
 
 use rialto::event_store::{Control, ControlFile};
 use rialto::types::{Date, SessionId};
-use rialto_site::{Broker, Logs, Node, Outcome as _, Setup, Site, fails, must_say, succeeds};
+use rialto_harness::{Broker, Logs, Node, Outcome as _, Setup, Site, fails, must_say, succeeds};
 
 use crate::operator::today;
 use crate::recovery::{control_of, fill_log, lose_power};

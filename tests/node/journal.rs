@@ -6,7 +6,7 @@ use std::path::PathBuf;
 
 use rialto::event_store::{Control, ControlFile, Durability};
 use rialto::types::FrameHeader;
-use rialto_site::{
+use rialto_harness::{
     Broker, Logs, Node, Outcome as _, Setup, eventually, must_say, rialto, run, succeeds,
 };
 

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use rialto::consensus::{STAGING_BYTES_MAX, UNCOMMITTED_FRAMES_MAX};
 use rialto::types::SessionId;
-use rialto_site::{Logs, eventually};
+use rialto_harness::{Logs, eventually};
 
 use crate::cluster::Cluster;
 use crate::retention::Flood;
@@ -84,6 +84,6 @@ fn a_stopped_or_slow_follower_delays_no_order_and_catches_up() {
 #[cfg(feature = "aeron")]
 #[test]
 fn over_aeron_a_stopped_or_slow_follower_delays_no_order_and_catches_up() {
-    let (_drivers, cluster) = crate::cluster::over_aeron(false, &rialto_site::Setup::default());
+    let (_drivers, cluster) = crate::cluster::over_aeron(false, &rialto_harness::Setup::default());
     a_lagging_follower_slows_nobody(cluster);
 }

@@ -9,7 +9,7 @@ use std::time::Duration;
 use rialto::client::{FeedItem, FeedOrder, FeedSocket};
 use rialto::types::SessionId;
 use rialto::wire::mold::{Packet, Request};
-use rialto_site::{Broker, Node, Port, Running, SOON, Setup, Site, eventually, rialto};
+use rialto_harness::{Broker, Node, Port, Running, SOON, Setup, Site, eventually, rialto};
 
 use crate::cluster::Cluster;
 use crate::operator::{Operator, today};

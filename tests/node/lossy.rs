@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 
 use rialto::client::Incoming;
 use rialto::types::Side;
-use rialto_site::{Broker, Node, Random, SOON, order, said};
+use rialto_harness::{Broker, Node, Random, SOON, order, said};
 
 use crate::replay::{port_stream, read_log};
 

@@ -6,7 +6,7 @@ use std::fs;
 use rialto::client::{ClientError, Credentials};
 use rialto::types::SessionId;
 use rialto::wire::soup::LoginReject;
-use rialto_site::{Broker, Node, Outcome as _, Setup, Site};
+use rialto_harness::{Broker, Node, Outcome as _, Setup, Site};
 use serde_json::Value;
 
 use crate::replay::stop_and_replay;

@@ -4,7 +4,7 @@ use std::thread;
 use std::time::Duration;
 
 use rialto::types::SessionId;
-use rialto_site::{
+use rialto_harness::{
     Broker, FAILOVER_MS, Logs, Node, Outcome as _, QUICK_MS, Setup, counter, eventually, rialto,
     run, wait_for,
 };

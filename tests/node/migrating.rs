@@ -5,7 +5,7 @@ use std::os::unix::fs::PermissionsExt as _;
 use std::path::Path;
 
 use rialto::agent::real_time;
-use rialto_site::{Node, eventually, must_say, rialto, run, succeeds};
+use rialto_harness::{Node, eventually, must_say, rialto, run, succeeds};
 
 use crate::operator::Operator;
 use crate::released::site_of;

@@ -4,7 +4,7 @@
 use std::fs;
 
 use rialto::event_store::Reader;
-use rialto_site::{
+use rialto_harness::{
     Broker, Logs, Node, Outcome as _, Running, Setup, eventually, installed, must_say, rialto, run,
     signal,
 };
@@ -114,7 +114,7 @@ fn no_number_in_the_control_file_ends_a_start_in_a_panic() {
 mod long {
     use std::process::Command;
 
-    use rialto_site::{Scratch, Site, prints};
+    use rialto_harness::{Scratch, Site, prints};
 
     use super::*;
 

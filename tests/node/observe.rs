@@ -5,7 +5,7 @@ use std::fs;
 use std::path::Path;
 
 use rialto::types::SessionId;
-use rialto_site::{
+use rialto_harness::{
     Logs, Node, Outcome as _, QUICK_MS, Setup, eventually, fails, must_say, prints, rialto,
     succeeds,
 };

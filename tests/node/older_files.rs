@@ -4,7 +4,7 @@
 use std::fs;
 
 use rialto::event_store::Control;
-use rialto_site::{Broker, Logs, Node, Outcome as _, Setup, eventually, must_say, rialto, run};
+use rialto_harness::{Broker, Logs, Node, Outcome as _, Setup, eventually, must_say, rialto, run};
 
 use crate::cluster::Cluster;
 use crate::journal::{lose_pages_from_the_last_order, must_hear_both_orders};

@@ -12,7 +12,7 @@ use std::path::{Path, PathBuf};
 use rialto::event_store::{Control, ControlFile, write_out};
 use rialto::sys::log_memory::remove_hot_segments;
 use rialto::types::{FrameHeader, Line, SessionId};
-use rialto_site::{Broker, Logs, Node, Random, Setup, Site, eventually, must_say, wait_for};
+use rialto_harness::{Broker, Logs, Node, Random, Setup, Site, eventually, must_say, wait_for};
 
 use crate::recovery::{control_of, durable_now, holds_order};
 use crate::replay::{Replay, read_log};

@@ -9,7 +9,7 @@ use rialto::types::{
     AccountId, AccountStatus, AssetKind, Date, LINE_BYTES, Line, Nanos, RECORD_LINES_MAX, Record,
     Refusal, SessionId, Symbol,
 };
-use rialto_site::{Node, SOON, Session};
+use rialto_harness::{Node, SOON, Session};
 use zerocopy::FromZeros as _;
 
 /// An operator's session. Each request has a number.

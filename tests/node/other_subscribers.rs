@@ -11,7 +11,7 @@ use itchy::{Body, MessageStream, Side};
 use rialto::types::{
     BookDumpHeader, BookDumpOrder, OrderRef, Price, Quantity, Symbol, write_book_dump,
 };
-use rialto_site::{Node, Setup, python};
+use rialto_harness::{Node, Setup, python};
 
 use crate::replay::{last_feed_sequence, read_log};
 use crate::traffic::Traffic;

@@ -4,7 +4,7 @@ use rialto::client::Incoming;
 use rialto::types::{Quantity, Side, Symbol};
 use rialto::wire::ouch::{self, Options};
 use rialto::wire::ouch42::{Cancel, Enter, Modify, Outbound, Replace, Token};
-use rialto_site::{Broker, Node, SOON, Session, Setup, eventually, price};
+use rialto_harness::{Broker, Node, SOON, Session, Setup, eventually, price};
 use zerocopy::IntoBytes as _;
 
 use crate::raw::{Raw, unsequenced};

@@ -4,7 +4,7 @@
 use std::io;
 use std::process::{Command, Output, Stdio};
 
-use rialto_site::{Broker, Node, prints, rialto};
+use rialto_harness::{Broker, Node, prints, rialto};
 
 use crate::client;
 

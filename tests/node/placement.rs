@@ -15,7 +15,7 @@ use rialto::net::{DATAGRAM_LINES_MAX, Datagram};
 use rialto::ring::{Consumer, ring};
 use rialto::types::{FrameSink as _, Nanos};
 use rialto::wire::mold::{Body, Packet};
-use rialto_site::{Broker, COMPOSITE, Node, PLACEMENTS, SOON, Setup, Site, eventually};
+use rialto_harness::{Broker, COMPOSITE, Node, PLACEMENTS, SOON, Setup, Site, eventually};
 
 use crate::replay::{
     assert_same_frames, copy_files, last_feed_sequence, new_engine, port_stream, read_log,

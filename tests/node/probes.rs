@@ -11,7 +11,7 @@ use rialto::net::Probes;
 use rialto::net::ethernet::MacAddress;
 use rialto::sys::interface::Interface;
 use rialto::types::SessionId;
-use rialto_site::{Broker, Node, eventually, must_say, succeeds, wait_for};
+use rialto_harness::{Broker, Node, eventually, must_say, succeeds, wait_for};
 
 use crate::cluster::Cluster;
 use crate::health::{in_lab, is_in_lab};
@@ -84,7 +84,7 @@ fn a_host_whose_probes_are_off_has_no_verdict() {
 }
 
 mod long {
-    use rialto_site::Outcome as _;
+    use rialto_harness::Outcome as _;
 
     use super::*;
     use crate::health::doctor_finds;

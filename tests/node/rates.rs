@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 
 use rialto::types::Nanos;
-use rialto_site::{Broker, Node, Setup, Site, WAYS, eventually, fails, must_say, rialto, said};
+use rialto_harness::{Broker, Node, Setup, Site, WAYS, eventually, fails, must_say, rialto, said};
 
 use crate::tools::market;
 

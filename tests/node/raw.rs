@@ -6,7 +6,7 @@ use std::net::{Ipv4Addr, SocketAddr, TcpStream};
 use rialto::types::SessionId;
 use rialto::wire::ouch::{ENTER_BYTES_MAX, Enter, Options};
 use rialto::wire::soup::{self, LoginRequest, Packet};
-use rialto_site::{Node, SOON, said};
+use rialto_harness::{Node, SOON, said};
 use socket2::{Domain, SockRef, Socket, Type};
 
 /// A connection, over TLS or not.

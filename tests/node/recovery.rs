@@ -14,7 +14,7 @@ use rialto::types::command::{CommandHeader, CommandKind};
 use rialto::types::event::Event;
 use rialto::types::{AccountId, AssetKind, Epoch, FrameHeader, Line, Position, Side, Symbol};
 use rialto::wire::ouch::Outbound;
-use rialto_site::{
+use rialto_harness::{
     Broker, Logs, Node, Random, SOON, Setup, Site, eventually, must_say, rialto, said, succeeds,
 };
 

@@ -9,8 +9,8 @@ use std::process::Command;
 
 use rialto::event_store::{Control, Reader};
 use rialto::types::{Date, SessionId};
+use rialto_harness::{Broker, Logs, Node, Scratch, Setup, Site, rialto, succeeds};
 use rialto_runtime::agent::real_time;
-use rialto_site::{Broker, Logs, Node, Scratch, Setup, Site, rialto, succeeds};
 
 use crate::replay::{Replay, copy_files, read_log, replay, stop_and_replay};
 use crate::snapshots::snapshots_of;

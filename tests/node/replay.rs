@@ -13,7 +13,7 @@ use rialto::types::{
     Position, write_book_dump,
 };
 use rialto::wire::ouch;
-use rialto_site::{Node, Site};
+use rialto_harness::{Node, Site};
 
 /// All committed frames of the log in `directory`.
 pub(crate) fn read_log(directory: &Path) -> FrameList {

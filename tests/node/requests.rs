@@ -2,7 +2,7 @@
 
 use std::thread;
 
-use rialto_site::{Logs, Outcome as _, eventually, must_say, rialto, run};
+use rialto_harness::{Logs, Outcome as _, eventually, must_say, rialto, run};
 
 use crate::cluster::Cluster;
 

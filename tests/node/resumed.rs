@@ -4,7 +4,7 @@
 
 use rialto::event_store::Snapshots;
 use rialto::types::Side;
-use rialto_site::{
+use rialto_harness::{
     Broker, Node, Outcome as _, Setup, Site, eventually, immediate, order, rialto, run,
 };
 

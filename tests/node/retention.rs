@@ -12,7 +12,7 @@ use rialto::event_store::{LogWalk, Reader, Snapshots, WalkStart};
 use rialto::node::{REPORTED_FILE, reported_text};
 use rialto::types::event::Event;
 use rialto::types::{FrameSink as _, Side};
-use rialto_site::{
+use rialto_harness::{
     Broker, Node, Setup, Site, eventually, fails, must_say, order, rialto, succeeds,
 };
 

@@ -7,7 +7,7 @@ use std::path::Path;
 use rialto::event_store::{LogKind, Options, Writer};
 use rialto::types::command::{CommandHeader, Tick};
 use rialto::types::{Cause, FrameKind, Line, Nanos, Position, Record as _};
-use rialto_site::{Broker, Node, Setup, eventually, must_say};
+use rialto_harness::{Broker, Node, Setup, eventually, must_say};
 
 use crate::replay::Replay;
 

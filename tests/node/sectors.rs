@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use rialto::event_store::{Reader, write_out};
-use rialto_site::{
+use rialto_harness::{
     Broker, Logs, Node, STEADY_MS, Setup, eventually, fails, must_say, rialto, succeeds,
 };
 

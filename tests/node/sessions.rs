@@ -12,7 +12,7 @@ use rialto::engine::FrameList;
 use rialto::types::event::Event;
 use rialto::types::{Nanos, PortId, PortName, SessionId, Side};
 use rialto::wire::soup::{CLIENT_HEARTBEAT, LOGOUT_REQUEST, LoginReject, LoginRequest};
-use rialto_site::{Broker, Node, Random, eventually, immediate, order};
+use rialto_harness::{Broker, Node, Random, eventually, immediate, order};
 
 use crate::raw::{Raw, enter_packet, login_bytes, login_packet};
 use crate::replay::{port_stream, read_log};

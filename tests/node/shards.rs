@@ -3,7 +3,7 @@
 
 use rialto::types::{Quantity, Side, Symbol};
 use rialto::wire::ouch42;
-use rialto_site::{
+use rialto_harness::{
     Broker, Node, Setup, Site, eventually, fails, must_say, order, price, prints, rialto,
 };
 use zerocopy::IntoBytes as _;

@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use std::process::Command;
 use std::time::SystemTime;
 
-use rialto_site::{Broker, Logs, Node, Setup, Site, eventually, run, succeeds};
+use rialto_harness::{Broker, Logs, Node, Setup, Site, eventually, run, succeeds};
 
 use crate::cluster::Cluster;
 use crate::failed_sync::give_bad_disk;
@@ -13,7 +13,7 @@ use crate::health::{doctor_command, in_lab_with, is_in_lab};
 
 /// A lone node whose commits wait for its disk, which stands still while the returned file exists.
 fn lone_node(grace_ms: u32) -> (Node, PathBuf) {
-    rialto_site::keep_users_deadlines();
+    rialto_harness::keep_users_deadlines();
     let mut site = Site::new(&Setup { logs: Logs::OnDisk, grace_ms, ..Setup::default() });
     let [_, stalls] = give_bad_disk(&mut site);
     (Node::start_at(site), stalls)

@@ -11,8 +11,8 @@ use std::thread;
 
 use rialto::engine::FrameList;
 use rialto::event_store::{Frame, Reader, SnapshotMark, Snapshots};
-use rialto_site::process::is_running;
-use rialto_site::{
+use rialto_harness::process::is_running;
+use rialto_harness::{
     Broker, Node, SOON, Setup, Site, Small, eventually, prints, rialto, signal, wait_for,
 };
 

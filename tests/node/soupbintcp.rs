@@ -4,7 +4,7 @@
 
 use std::process::Command;
 
-use rialto_site::{Node, installed, prints, python};
+use rialto_harness::{Node, installed, prints, python};
 
 use crate::replay::{bytes_of, port_stream, read_log};
 

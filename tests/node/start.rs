@@ -10,7 +10,7 @@ use rialto::event_store::{ControlFile, LogKind, Options, Writer};
 use rialto::types::command::{CommandHeader, TermStart};
 use rialto::types::event::Event;
 use rialto::types::{Cause, FrameKind, Nanos, Record as _, Side};
-use rialto_site::{
+use rialto_harness::{
     Broker, Logs, Node, Setup, Site, Small, eventually, fails, must_say, order, rialto, succeeds,
 };
 
@@ -284,7 +284,7 @@ fn on_overlay(site: &Site, upper: &str, options: &str, words: &str) -> Command {
          mount -t overlay -o lowerdir=lower,upperdir=upper,workdir=work{options} none ../overlay
          cd ..; umount --lazy $layers; exec \"$@\""
     );
-    let mut command = rialto_site::installed("unshare", "util-linux");
+    let mut command = rialto_harness::installed("unshare", "util-linux");
     command.current_dir(&*site.disk).args([
         "--mount",
         "--map-root-user",

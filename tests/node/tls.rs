@@ -10,7 +10,7 @@ use std::thread;
 
 use rialto::types::Side;
 use rialto::wire::soup::{self, LOGOUT_REQUEST, Packet};
-use rialto_site::{Broker, Node, Setup, Site, eventually, fails, installed, must_say, order};
+use rialto_harness::{Broker, Node, Setup, Site, eventually, fails, installed, must_say, order};
 use rustls::pki_types::pem::PemObject as _;
 use rustls::pki_types::{CertificateDer, ServerName};
 use rustls::{ClientConfig, ClientConnection, RootCertStore, StreamOwned};

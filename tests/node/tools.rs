@@ -7,7 +7,7 @@ use std::process::Command;
 use rialto::client::Credentials;
 use rialto::config::secrets::PortSecrets;
 use rialto::types::{PortName, Position, SessionId};
-use rialto_site::{
+use rialto_harness::{
     Broker, Logs, Node, Outcome as _, Running, Scratch, Setup, Site, eventually, fails, must_say,
     rialto, run, succeeds,
 };

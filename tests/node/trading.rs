@@ -2,7 +2,7 @@
 
 use rialto::types::Side;
 use rialto::wire::ouch::{Enter, Outbound};
-use rialto_site::{Broker, Node, PLACEMENTS, Setup, eventually, immediate, order};
+use rialto_harness::{Broker, Node, PLACEMENTS, Setup, eventually, immediate, order};
 
 #[test]
 fn both_sides_of_a_trade_are_informed() {

@@ -14,7 +14,7 @@ use std::time::Duration;
 use rialto::client::{ClientError, Credentials, Incoming, SessionClient};
 use rialto::types::{Quantity, SessionId, Side, UserRefNum};
 use rialto::wire::ouch::{Cancel, Enter, Options, Outbound, Replace};
-use rialto_site::{Node, Random, SOON, order, price, wait_for};
+use rialto_harness::{Node, Random, SOON, order, price, wait_for};
 
 use crate::replay::{port_stream, read_log};
 

@@ -16,7 +16,7 @@ use rialto::types::Nanos;
 use rialto::types::event::{Event, EventHeader, InstrumentDefined};
 use rialto::wire::itch::{self, Listing};
 use rialto::wire::ufo::Downstream;
-use rialto_site::{
+use rialto_harness::{
     NodeConfig, Running, SMALL_MARKET, Scratch, eventually, installed, prints, rialto, secret,
     succeeds,
 };

@@ -11,7 +11,7 @@ use rialto::types::{SessionId, Side};
 use rialto::wire::ufo::{
     CLIENT_HEARTBEAT, Downstream, LOGOFF_REQUEST, LoginRequest, RetransmissionRequest, Upstream,
 };
-use rialto_site::{
+use rialto_harness::{
     Broker, Node, Outcome as _, SOON, Setup, Site, eventually, must_say, order, rialto, run, said,
     secret, wait_for,
 };

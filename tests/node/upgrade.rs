@@ -6,7 +6,7 @@ use rialto::config::secrets::load_cluster_key;
 use rialto::consensus::udp::{Sockets, UdpConfig, UdpTransport};
 use rialto::consensus::{Body, Codec, NodeId, Packet, Transport as _};
 use rialto::types::ClusterKey;
-use rialto_site::{STEADY_MS, Setup, eventually};
+use rialto_harness::{STEADY_MS, Setup, eventually};
 
 use crate::cluster::Cluster;
 
@@ -52,7 +52,7 @@ fn a_host_that_sends_version_1_is_refused_with_the_upgrade_step() {
 }
 
 mod long {
-    use rialto_site::{Random, eventually, wait_for};
+    use rialto_harness::{Random, eventually, wait_for};
 
     use crate::cluster::Cluster;
     use crate::identity::long::{release, start};

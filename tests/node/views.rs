@@ -3,7 +3,7 @@
 use std::io::Read as _;
 use std::process::Stdio;
 
-use rialto_site::{Broker, Node, Running, eventually, fails, rialto, succeeds};
+use rialto_harness::{Broker, Node, Running, eventually, fails, rialto, succeeds};
 use serde_json::Value;
 
 use crate::tools::{json, trade};

@@ -18,7 +18,7 @@ use rialto::net::ethernet::{EthernetHeader, MacAddress};
 use rialto::net::ipv4::Ipv4Network;
 use rialto::net::stack::DatagramPort;
 use rialto::types::Nanos;
-use rialto_site::{SOON, Scratch};
+use rialto_harness::{SOON, Scratch};
 
 const LEADER: usize = 0;
 const FOLLOWERS: [usize; 2] = [1, 2];

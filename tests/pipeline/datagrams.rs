@@ -14,8 +14,8 @@ use rialto::sys::alloc_count::counted;
 use rialto::types::{Nanos, Side};
 use rialto::wire::soup::{self, Packet};
 use rialto::wire::ufo::{Downstream, LoginRequest, RetransmissionRequest, Upstream};
-use rialto_site::pipeline::Pipeline;
-use rialto_site::pipeline::orders::{cancel, enter};
+use rialto_harness::pipeline::Pipeline;
+use rialto_harness::pipeline::orders::{cancel, enter};
 
 use crate::network::{THEIR_MAC, THEIRS, send_datagram, send_frame, stack, tcp_and_udp};
 use crate::uncounted::Uncounted;

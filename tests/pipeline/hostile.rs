@@ -13,8 +13,8 @@ use rialto::net::{
 use rialto::sys::cpu_time::thread_cpu_time;
 use rialto::types::{Nanos, PortName, Side};
 use rialto::wire::soup::{self, Packet};
-use rialto_site::pipeline::orders::{enter, packet};
-use rialto_site::pipeline::{Pipeline, port_name, ports};
+use rialto_harness::pipeline::orders::{enter, packet};
+use rialto_harness::pipeline::{Pipeline, port_name, ports};
 
 use crate::network::{OURS, host, stack, tcp};
 use crate::uncounted::Uncounted;

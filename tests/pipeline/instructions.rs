@@ -13,8 +13,8 @@ use std::{env, fs, hint};
 use rialto::net::{ClientConnection, ClientHost, MemoryDevice, Stack};
 use rialto::types::{Side, TimeInForce};
 use rialto::wire::soup::{self, Packet};
-use rialto_site::pipeline::Pipeline;
-use rialto_site::pipeline::orders::{order, packet};
+use rialto_harness::pipeline::Pipeline;
+use rialto_harness::pipeline::orders::{order, packet};
 
 use crate::network::{host, stack, tcp};
 use crate::uncounted::Uncounted;

@@ -7,7 +7,7 @@ use std::{env, thread};
 use rialto::net::ipv4::Ipv4Network;
 use rialto::net::{KernelConfig, Transport as _};
 use rialto::types::Nanos;
-use rialto_site::prints;
+use rialto_harness::prints;
 
 use crate::network::{OURS, THEIRS, kernel};
 

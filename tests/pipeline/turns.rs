@@ -9,8 +9,8 @@ use rialto::agent::Agent;
 use rialto::net::{Arrival, ConnectionId, NetEvent, TimestampSource, Transport};
 use rialto::types::{Nanos, Side, TimeInForce};
 use rialto::wire::soup::{self, Packet};
-use rialto_site::pipeline::orders;
-use rialto_site::pipeline::{Pipeline, port_name, ports};
+use rialto_harness::pipeline::orders;
+use rialto_harness::pipeline::{Pipeline, port_name, ports};
 
 /// Sessions that have a turn to replay in a duty cycle.
 const TURNS: usize = 64;

@@ -5,7 +5,7 @@ use std::fs;
 use std::os::unix::fs::PermissionsExt as _;
 use std::process::{Command, Output};
 
-use rialto_site::Scratch;
+use rialto_harness::Scratch;
 
 /// A directory with `rialto` in it and nothing else.
 struct Installed(Scratch);

@@ -6,7 +6,7 @@ use std::os::unix::fs::symlink;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 
-use rialto_site::{Scratch, wait_for};
+use rialto_harness::{Scratch, wait_for};
 
 pub(crate) const ROOT: &str = env!("CARGO_MANIFEST_DIR");
 
@@ -46,7 +46,7 @@ impl Checkout {
 
     fn start_with(&self, name: &str, command: &str, input: Stdio) -> Terminal {
         let mut words = self.enter.split_whitespace();
-        let mut shell = rialto_site::command(words.next().unwrap());
+        let mut shell = rialto_harness::command(words.next().unwrap());
         let inside = format!("cd '{}' && exec {command}", self.directory.display());
         shell.args(words).args(["sh", "-c", &inside]).stdin(input);
         Terminal::start(&mut shell, self.directory.join(name))

@@ -10,7 +10,7 @@ mod memif;
 use std::path::Path;
 use std::process::{Command, Output};
 
-use rialto_site::Scratch;
+use rialto_harness::Scratch;
 use serde_json::Value;
 
 use crate::replay::Started;
@@ -92,7 +92,7 @@ fn a_market_with_a_history_has_candles_of_it_and_the_subscriber_catches_up() {
     demo.await_orders(100);
     let mut candles = Command::new(env!("CARGO_BIN_EXE_rialto"));
     candles.args(["candles", "GLAS", "--resolution", "1m", "--csv", "--config"]);
-    let candles = rialto_site::prints(candles.arg(demo.directory.join("node.toml")));
+    let candles = rialto_harness::prints(candles.arg(demo.directory.join("node.toml")));
     assert!(candles.lines().count() > 10, "{candles}");
     let result = demo.stop();
     assert!(result["accepted"] == result["orders"] && result["books_equal"] == true, "{result}");
@@ -118,7 +118,7 @@ fn a_killed_web_server_is_started_again_with_a_new_link() {
 
 #[test]
 fn its_directory_can_be_in_memory() {
-    rialto_site::succeeds(&mut command(&Scratch::in_memory(), "1"));
+    rialto_harness::succeeds(&mut command(&Scratch::in_memory(), "1"));
 }
 
 #[test]
@@ -166,7 +166,7 @@ impl Demo {
 }
 
 fn command(directory: &Path, seconds: &str) -> Command {
-    let mut command = rialto_site::rialto();
+    let mut command = rialto_harness::rialto();
     command.args(["demo", "--symbols", "20", "--brokers", "4", "--rate", "400"]);
     command.args(["--duration", seconds, "--dir"]).arg(directory);
     command

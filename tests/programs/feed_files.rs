@@ -3,7 +3,7 @@
 use std::fs;
 
 use itchy::{Body, MessageStream};
-use rialto_site::{
+use rialto_harness::{
     Broker, Node, Outcome as _, Running, Setup, fails, installed, must_say, prints, rialto,
 };
 

@@ -5,7 +5,7 @@ use std::net::{Ipv4Addr, Shutdown, TcpListener, TcpStream};
 use std::process::{Command, Stdio};
 use std::{fs, thread};
 
-use rialto_site::{prints, rialto};
+use rialto_harness::{prints, rialto};
 
 use crate::replay::{Place, Started, summary};
 

@@ -10,7 +10,7 @@ use rialto::types::{Price, Quantity, Side, UserRefNum};
 use rialto::wire::ouch::{
     Cancel, Options, Outbound, REPLACE_OR_KEEP_BYTES_MAX, Replace, emit_replace_or_keep,
 };
-use rialto_site::{Random, must_say, order, rialto, succeeds};
+use rialto_harness::{Random, must_say, order, rialto, succeeds};
 
 use crate::replay::Place;
 use crate::strategies::{ROOT, lockstep, sandbox, within};

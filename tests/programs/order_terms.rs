@@ -56,11 +56,11 @@ const PLACES: &[(&str, &str, &[&str])] = &[
             "min_quantity orig_user_ref_num post_only symbol time_in_force",
         ],
     ),
-    ("the archive", "libraries/day_archive/src/extract/orders.rs", &[]),
-    ("the reporter", "libraries/reports/src/extract/orders.rs", &[]),
+    ("the archive", "services/shared/day_archive/src/extract/orders.rs", &[]),
+    ("the reporter", "services/shared/reports/src/extract/orders.rs", &[]),
     (
         "the broker's ledger",
-        "libraries/broker/src/ledger",
+        "services/shared/broker/src/ledger",
         &[
             OUCH_5_ONLY,
             "bbo_weight capacity cl_ord_id customer_type display expire_time_s group_id",
@@ -69,12 +69,12 @@ const PLACES: &[(&str, &str, &[&str])] = &[
     ),
     (
         "FIX",
-        "services/fix/src libraries/broker/src/terms.rs",
+        "services/fix/src services/shared/broker/src/terms.rs",
         &[OUCH_5_ONLY, "bbo_weight customer_type group_id intermarket_sweep orig_user_ref_num"],
     ),
     (
         "REST",
-        "services/api/src/rest libraries/broker/src/terms.rs",
+        "services/api/src/rest services/shared/broker/src/terms.rs",
         &[
             OUCH_5_ONLY,
             "bbo_weight capacity cross_type customer_type display expire_time_s group_id",

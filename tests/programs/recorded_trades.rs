@@ -3,7 +3,7 @@
 use std::fmt::Write as _;
 use std::fs;
 
-use rialto_site::{Random, fails, must_say, prints};
+use rialto_harness::{Random, fails, must_say, prints};
 use serde_json::{Value, json};
 
 use crate::replay::{MESSAGES, Place, summary};

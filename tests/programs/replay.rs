@@ -9,7 +9,7 @@ use std::thread;
 
 use rialto::client::{Credentials, read_snapshot};
 use rialto::types::{SessionId, Side};
-use rialto_site::{
+use rialto_harness::{
     Broker, Node, Port, Scratch, eventually, fails, must_say, order, prints, rialto, run,
 };
 use serde_json::{Value, json};

@@ -11,8 +11,10 @@ use rialto::client::{Credentials, FeedItem, FeedOrder, FeedSocket, read_snapshot
 use rialto::config::Config;
 use rialto::types::SessionId;
 use rialto::wire::itch::Message;
-use rialto_site::process::{children, read};
-use rialto_site::{Broker, SOON, Scratch, eventually, fails, must_say, rialto, succeeds, wait_for};
+use rialto_harness::process::{children, read};
+use rialto_harness::{
+    Broker, SOON, Scratch, eventually, fails, must_say, rialto, succeeds, wait_for,
+};
 
 use crate::replay::{MESSAGES, Place, Started};
 use crate::strategies::{ROOT, within};
@@ -130,7 +132,7 @@ fn the_client_sends_a_lost_order_again_over_ufo() {
 /// Runs a file of tests that start their own sandboxes.
 fn pytest(file: &str) {
     let place = Place::new();
-    let mut python = within(&place, rialto_site::python());
+    let mut python = within(&place, rialto_harness::python());
     python.env("RIALTO_PROGRAM", rialto().get_program()).env("PYTEST_DISABLE_PLUGIN_AUTOLOAD", "1");
     succeeds(python.args(["-m", "pytest", "-p", "no:cacheprovider", &format!("{ROOT}/{file}")]));
 }
@@ -278,7 +280,7 @@ fn the_node_supervises_the_companions_and_faults_reach_the_api() {
     let mut cut = rialto();
     cut.args(["sandbox", "fault", "--connect", &format!("{host}:9009")]);
     cut.args(["--secret", &sandbox.secret("  faults"), "cut", "WEB"]);
-    eventually("it trades through the proxy", || rialto_site::run(&mut cut).0);
+    eventually("it trades through the proxy", || rialto_harness::run(&mut cut).0);
     stop(sandbox);
 }
 
@@ -321,7 +323,7 @@ fn the_api_server_follows_a_file_of_keys_that_is_replaced_extended_or_removed() 
 /// Kills the API server among the descendants of a process.
 pub(crate) fn kill_api_server(process: u32) {
     if read(process, "comm") == "rialto-api\n" {
-        return rialto_site::signal(process, "KILL");
+        return rialto_harness::signal(process, "KILL");
     }
     children(process).into_iter().for_each(kill_api_server);
 }

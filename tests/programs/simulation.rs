@@ -19,7 +19,7 @@ fn a_few_clusters_keep_their_guarantees_and_converge() {
 #[test]
 fn a_run_that_finds_nothing_logs_nothing_of_its_clocks() {
     let said = |levels: Option<&str>| {
-        let mut sim = rialto_site::rialto();
+        let mut sim = rialto_harness::rialto();
         sim.args(["sim", "--seeds", "2", "--seconds", "20"]).env_remove("RUST_LOG");
         let done = sim.envs(levels.map(|levels| ("RUST_LOG", levels))).output().unwrap();
         assert!(done.status.success());

@@ -9,7 +9,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::{env, fs, thread};
 
 use rialto::client::{Update, Venue};
-use rialto_site::{Random, fails, must_say, prints, rialto, succeeds};
+use rialto_harness::{Random, fails, must_say, prints, rialto, succeeds};
 use serde_json::{Value, json};
 
 use crate::replay::{MESSAGES, Place, Started, summary};

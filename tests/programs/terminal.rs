@@ -4,7 +4,7 @@ use std::io::{BufRead as _, BufReader, Read as _, Write as _};
 use std::path::Path;
 use std::process::{Command, Stdio};
 
-use rialto_site::{Scratch, installed, prints};
+use rialto_harness::{Scratch, installed, prints};
 
 const RIALTO: &str = env!("CARGO_BIN_EXE_rialto");
 /// A full cell of a graph.

@@ -5,7 +5,7 @@ use std::thread;
 use std::time::Duration;
 
 use rialto::types::Side;
-use rialto_site::order;
+use rialto_harness::order;
 
 use super::error::Error;
 use super::report::Latency;

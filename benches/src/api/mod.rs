@@ -18,6 +18,7 @@ use std::time::Duration;
 use std::{fs, thread};
 
 use rialto::sys::process::raise_file_limit;
+use rialto_console::println;
 use serde_json::{Value, json};
 
 use self::error::Error;

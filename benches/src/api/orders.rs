@@ -5,8 +5,8 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::thread;
 use std::time::{Duration, Instant};
 
-use rialto_site::http::{Answer, now};
-use rialto_site::{connect, process};
+use rialto_harness::http::{Answer, now};
+use rialto_harness::{connect, process};
 
 use super::error::Error;
 use super::report::{Latency, Orders};

@@ -4,8 +4,8 @@ use std::io::{self, Write as _};
 use std::net::TcpStream;
 use std::time::{Duration, Instant};
 
-use rialto_site::connect;
-use rialto_site::http::{Answer, now};
+use rialto_harness::connect;
+use rialto_harness::http::{Answer, now};
 use serde::Serialize;
 
 use super::error::Error;

@@ -5,9 +5,9 @@ use std::sync::atomic::{AtomicU32, Ordering};
 
 use rialto::client::SessionClient;
 use rialto::config::venue::{Endpoint, Program};
+use rialto_harness::process::cpu_ns;
+use rialto_harness::{Caller, Venue};
 use rialto_local::scratch::Scratch;
-use rialto_site::process::cpu_ns;
-use rialto_site::{Caller, Venue};
 
 use crate::harness::durability::Durability;
 use crate::harness::programs::small_venue;

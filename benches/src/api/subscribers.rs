@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use futures_util::{SinkExt as _, StreamExt as _};
 use rialto::agent::real_time;
-use rialto_site::process;
+use rialto_harness::process;
 use serde_json::json;
 use tokio::net::TcpStream;
 use tokio::runtime::Builder;

@@ -3,7 +3,7 @@
 use std::io;
 use std::process::Command;
 
-use rialto_site::process;
+use rialto_harness::process;
 
 use super::error::Error;
 use super::report::Reads;

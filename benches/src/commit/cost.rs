@@ -15,7 +15,7 @@ use crate::harness::programs::said;
 /// The CPU time of all threads of a process so far, in nanoseconds. The kernel's work for what a
 /// process sends over a veth pair is part of it.
 pub(crate) fn cpu_ns(process: u32) -> Result<u64, BenchError> {
-    let threads = rialto_site::process::of_threads(process, "schedstat");
+    let threads = rialto_harness::process::of_threads(process, "schedstat");
     let times = threads.lines().filter_map(|line| line.split(' ').next()?.parse().ok());
     let missing = || BenchError::file(format!("/proc/{process}/schedstat"))(NotFound.into());
     times.reduce(u64::saturating_add).ok_or_else(missing)

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::PathBuf;
 
+use rialto_console::eprintln;
 use rialto_local::program;
 use rialto_runtime::quantile::median;
 

@@ -25,6 +25,7 @@ use std::path::{Path, PathBuf};
 
 use rialto::sys::log_memory::remove_with_hot_segments;
 use rialto::types::{Line, Nanos};
+use rialto_console::eprintln;
 use rialto_lab::network::{self, Lab};
 use serde_json::json;
 

@@ -7,10 +7,10 @@ use std::process::Command;
 
 use rialto::client::Credentials;
 use rialto::config::secrets::PortSecrets;
+use rialto_harness::NodeConfig;
 use rialto_lab::network::cluster::{Cluster, Program};
 use rialto_lab::network::site::{self, BackendArg, Directories, NodeDirectories, TransportArg};
 use rialto_lab::{LabError, network};
-use rialto_site::NodeConfig;
 use serde::{Deserialize, Serialize};
 
 use crate::error::BenchError;

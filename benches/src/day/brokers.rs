@@ -9,8 +9,8 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use rialto::agent::real_time;
-use rialto_site::http::{Answer, Caller};
-use rialto_site::{Venue, credentials};
+use rialto_harness::http::{Answer, Caller};
+use rialto_harness::{Venue, credentials};
 
 use super::args::OrderFlow;
 use super::flow::Flow;
@@ -58,7 +58,7 @@ pub(super) fn caller(venue: &Venue) -> Result<Caller, Failure> {
 pub(super) fn connect(venue: &Venue, caller: &Caller) -> Result<(Client, Rest), Failure> {
     let rest = retry(|| {
         let mut rest =
-            Rest { stream: rialto_site::connect(caller.address)?, caller: caller.clone() };
+            Rest { stream: rialto_harness::connect(caller.address)?, caller: caller.clone() };
         rest.trade(0).map(|_| rest)
     })?;
     let fix = retry(|| Ok(Client::log_on(venue, &port(FIX_FIRM))?))?;
@@ -172,7 +172,7 @@ impl Rest {
             let answer = match Answer::read(&self.stream) {
                 // The server closes a connection that was idle between two loads.
                 Err(_) if start.elapsed() < TIMEOUT => {
-                    self.stream = rialto_site::connect(self.caller.address)?;
+                    self.stream = rialto_harness::connect(self.caller.address)?;
                     continue;
                 }
                 answer => answer?,

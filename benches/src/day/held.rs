@@ -9,8 +9,9 @@ use std::time::{Duration, Instant};
 use std::{fs, thread};
 
 use rialto::agent::Idle;
+use rialto_console::eprintln;
+use rialto_harness::{Venue, process};
 use rialto_runtime::sys::scheduling::{ThreadTimes, threads_of};
-use rialto_site::{Venue, process};
 use serde_json::{Value, json};
 
 use super::args::{Backend, HeldLoads, VenueOptions};

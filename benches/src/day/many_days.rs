@@ -9,8 +9,8 @@ use std::time::Instant;
 
 use rialto::agent::real_time;
 use rialto::types::{Date, Nanos};
-use rialto_site::http::{Caller, now};
-use rialto_site::output;
+use rialto_harness::http::{Caller, now};
+use rialto_harness::output;
 use serde_json::json;
 
 use super::args::{OrderFlow, VenueOptions};

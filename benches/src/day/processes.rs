@@ -8,8 +8,8 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use rialto::counters::CounterReader;
-use rialto_site::process::{companions, cpu_ns, field, is_running, of_threads, read};
-use rialto_site::{output, signal};
+use rialto_harness::process::{companions, cpu_ns, field, is_running, of_threads, read};
+use rialto_harness::{output, signal};
 
 use super::Failure;
 use super::venue::{SubscribedVenue, retry, start_node};

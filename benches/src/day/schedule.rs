@@ -9,8 +9,8 @@ use std::sync::OnceLock;
 use std::thread;
 use std::time::{Duration, Instant};
 
+use rialto_harness::output;
 use rialto_runtime::sys::scheduling::{CoreSet, thread_id};
-use rialto_site::output;
 
 use super::Failure;
 use super::brokers::{FIX_SHARE, REST_SHARE, Rest};

@@ -2,8 +2,8 @@
 
 use std::collections::BTreeMap;
 
+use rialto_harness::process;
 use rialto_runtime::sys::scheduling::threads_of;
-use rialto_site::process;
 use serde::Serialize;
 
 /// Threads with less than this part of the fullest one's time are left out.

@@ -4,8 +4,8 @@ use std::sync::atomic::Ordering::Relaxed;
 use std::thread;
 use std::time::{Duration, Instant};
 
-use rialto_site::Venue;
-use rialto_site::http::Caller;
+use rialto_harness::Venue;
+use rialto_harness::http::Caller;
 
 use super::Failure;
 use super::args::{OrderFlow, VenueOptions};

@@ -9,7 +9,7 @@ use std::time::{Duration, Instant};
 use std::{fs, thread};
 
 use rialto::config::venue::{Endpoint, Program};
-use rialto_site::{Running, Venue, VenuePlan, output, signal};
+use rialto_harness::{Running, Venue, VenuePlan, output, signal};
 
 use super::Failure;
 use super::args::{Backend, VenueOptions};
@@ -189,10 +189,10 @@ pub(super) fn start_held(
     let plan = match held.transport {
         None => plan,
         Some(Transport::Udp) => plan.hosts(3),
-        Some(Transport::Multicast) => plan.hosts(3).transport(rialto_site::Transport::Multicast),
+        Some(Transport::Multicast) => plan.hosts(3).transport(rialto_harness::Transport::Multicast),
         Some(Transport::Aeron) => plan
             .hosts(3)
-            .transport(rialto_site::Transport::Aeron)
+            .transport(rialto_harness::Transport::Aeron)
             .init_arguments(&["--transport=aeron"])
             .settings(&format!("recovery.aeron.shared_memory = '{}'", memory.display()))
             // Aeron knows an interface only by its first address.
@@ -202,7 +202,7 @@ pub(super) fn start_held(
     let plan = match backend {
         Backend::Kernel => plan,
         Backend::Dpdk => plan
-            .backend(rialto_site::Backend::Cards)
+            .backend(rialto_harness::Backend::Cards)
             .init_arguments(&[&card("net_af_packet0,iface=card1")]),
         Backend::Memif => plan.init_arguments(&[&card(&memif("server"))]),
     };

@@ -13,7 +13,7 @@ use rialto::types::{
     Date, Epoch, FirmCode, FrameHeader, FrameSink, Line, Nanos, PortId, Price, Quantity, Record,
     Side, Symbol, TimeInForce, UserRefNum,
 };
-use rialto_site::commands::At;
+use rialto_harness::commands::At;
 use zerocopy::FromZeros;
 
 /// Open orders of the firm.

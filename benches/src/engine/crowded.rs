@@ -6,7 +6,7 @@ use rialto::engine::{Engine, IndexSeed, MEMORY_SEGMENT_BYTES};
 use rialto::order_manager::Capacity;
 use rialto::types::command::NewOrder;
 use rialto::types::{Epoch, FRAME_COMMANDS_MAX, PortId, Side};
-use rialto_site::commands::At;
+use rialto_harness::commands::At;
 use rialto_workloads::{Crowd, MarketWriter, OPENING, TICK, apply, symbol};
 
 use super::bulk::Nowhere;
@@ -70,7 +70,7 @@ fn order(number: u64, epochs: &[Epoch]) -> NewOrder {
 
 /// The memory that the system has given to this process, in bytes.
 fn resident_bytes() -> Result<u64, BenchError> {
-    rialto_site::process::memory("self").map_err(BenchError::file("/proc/self/status"))
+    rialto_harness::process::memory("self").map_err(BenchError::file("/proc/self/status"))
 }
 
 #[cfg(test)]

@@ -4,6 +4,7 @@
 
 use rialto::sys::cpu_time::thread_cpu_time;
 use rialto::types::FRAME_COMMANDS_MAX;
+use rialto_console::eprintln;
 use rialto_workloads::{Appender, Flow, Log, TradeHash, apply};
 use serde_json::{Value, json};
 

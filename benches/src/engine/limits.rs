@@ -1,6 +1,7 @@
 //! The cost of each rule: compares an engine with only this rule to one without rules, in turns.
 
 use rialto::types::{FRAME_COMMANDS_MAX, Nanos};
+use rialto_console::eprintln;
 use rialto_workloads::{Crowd, Log, Rules, Workload};
 
 use super::measure::engine_time;

@@ -6,6 +6,7 @@ use std::time::Instant;
 use rialto::cli::replay;
 use rialto::sys::cpu_time::thread_cpu_time;
 use rialto::types::{FRAME_COMMANDS_MAX, Line, Nanos};
+use rialto_console::eprintln;
 use rialto_workloads::{
     Appender, Crowd, Flow, Kind, Log, Matcher, NaiveBooks, OurBooks, Run, SlabBooks, TradeHash,
     Workload, apply, execute, run_once,

@@ -20,6 +20,7 @@ use rialto::matching::BookSide;
 use rialto::sys::cpu_time::thread_cpu_time;
 use rialto::types::event::Event;
 use rialto::types::{FRAME_COMMANDS_MAX, InstrumentId, Position};
+use rialto_console::eprintln;
 use rialto_runtime::quantile::{median, quantiles};
 use rialto_workloads::{Crowd, Log, Workload};
 use serde_json::{Value, json};

@@ -5,8 +5,8 @@ use std::net::SocketAddr;
 use std::time::{Duration, Instant};
 
 use rialto::config::venue::Endpoint;
-use rialto_site::fix::{Message, Session, cancel, now};
-use rialto_site::{Venue, connect, poll};
+use rialto_harness::fix::{Message, Session, cancel, now};
+use rialto_harness::{Venue, connect, poll};
 
 use crate::harness::nanos_since;
 

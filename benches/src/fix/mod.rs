@@ -12,8 +12,9 @@ use std::time::{Duration, Instant};
 use std::{io, thread};
 
 use rialto::config::venue::{Endpoint, Program};
+use rialto_console::print;
+use rialto_harness::{Venue, process};
 use rialto_runtime::quantile::quantiles;
-use rialto_site::{Venue, process};
 use serde::Serialize;
 use serde_json::json;
 

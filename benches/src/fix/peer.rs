@@ -4,8 +4,8 @@ use std::io;
 use std::path::Path;
 use std::process::{Child, Stdio};
 
+use rialto_harness::{Port, tied};
 use rialto_local::scratch::{Scratch, temp_dir_on_disk};
-use rialto_site::{Port, tied};
 
 use super::client::Client;
 use crate::harness::scratch;

@@ -3,7 +3,7 @@
 use std::time::{Duration, Instant};
 use std::{fmt, io};
 
-use rialto_site::process::cpu_ns;
+use rialto_harness::process::cpu_ns;
 use serde::Serialize;
 
 use super::client::Client;

@@ -82,7 +82,7 @@ impl Host {
             kernel: text("/proc/sys/kernel/osrelease").trim().to_owned(),
             dpdk: dpdk_version(),
             rialto: BUILD,
-            build: rialto_manual::version::build_kind(),
+            build: rialto_console::version::build_kind(),
             load: text("/proc/loadavg").split(' ').next().unwrap_or_default().to_owned(),
             stamps: "software",
             noisy: jitter.iter().any(Jitter::is_noisy),

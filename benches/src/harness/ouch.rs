@@ -6,7 +6,7 @@ use std::time::Instant;
 use rialto::client::{Incoming, SessionClient};
 use rialto::types::{Quantity, Side, UserRefNum};
 use rialto::wire::ouch::{Cancel, Enter, Options};
-use rialto_site::order;
+use rialto_harness::order;
 
 use super::{TIMEOUT, nanos_since};
 

@@ -4,6 +4,7 @@
 use std::fs;
 use std::path::Path;
 
+use rialto_console::{eprintln, print, println};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 

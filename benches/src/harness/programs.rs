@@ -8,11 +8,11 @@ use std::{env, io};
 
 use rialto::cli::logging::pass_on;
 use rialto::config::venue::Program;
+pub(crate) use rialto_harness::tied;
+use rialto_harness::{SMALL_MARKET, VenuePlan};
 use rialto_lab::{LabError, network};
 use rialto_local::children::{Children, ProcessId, Said};
 use rialto_local::scratch::{Scratch, temp_dir_on_disk};
-pub(crate) use rialto_site::tied;
-use rialto_site::{SMALL_MARKET, VenuePlan};
 use serde::de::DeserializeOwned;
 
 use super::durability::Durability;

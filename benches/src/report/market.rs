@@ -5,6 +5,7 @@ use std::path::Path;
 
 use rialto::engine::{Capacity, CommandFrames, Engine, IndexSeed, MEMORY_SEGMENT_BYTES};
 use rialto::event_store::{LogKind, Options, Writer};
+use rialto_harness::commands::At;
 use rialto_protocol::types::command::{
     Cancel, CommandHeader, DayEnd, Fee, FirmDefine, NewOrder, PortUp,
 };
@@ -12,7 +13,6 @@ use rialto_protocol::types::{
     AccountId, Date, Epoch, FRAME_COMMANDS_MAX, Nanos, PortId, Record, RiskScope, Side,
     TimeInForce, UserRefNum,
 };
-use rialto_site::commands::At;
 use zerocopy::FromZeros as _;
 
 use crate::error::BenchError;

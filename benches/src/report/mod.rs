@@ -9,6 +9,7 @@ mod market;
 use std::fs;
 use std::path::{Path, PathBuf};
 
+use rialto_console::eprintln;
 use serde_json::{Value, json};
 
 use self::market::Market;

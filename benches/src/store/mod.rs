@@ -20,6 +20,7 @@ use rialto::agent::pin;
 use rialto::engine::MEMORY_SEGMENT_BYTES;
 use rialto::event_store::{LogKind, Options, Writer};
 use rialto::types::FRAME_COMMANDS_MAX;
+use rialto_console::eprintln;
 use rialto_workloads::{Crowd, Log, Workload};
 use serde::Deserialize;
 

@@ -14,6 +14,7 @@ use rialto::engine::{Engine, MEMORY_SEGMENT_BYTES};
 use rialto::event_store::{Frame, LogKind, Options, Writer};
 use rialto::sys::process::terminate;
 use rialto::types::{FrameHeader, Line, Nanos};
+use rialto_console::eprintln;
 use rialto_workloads::{Appender, apply};
 
 use super::restart::{filled, store};

@@ -16,6 +16,7 @@ use std::process::Command;
 use std::time::Duration;
 
 use rialto::counters::CounterReader;
+use rialto_console::eprintln;
 use rialto_lab::network::{NODE_ADDRESS, NODE_INTERFACE};
 use rialto_runtime::quantile::median;
 use serde_json::{Map, Value, json};

@@ -5,6 +5,7 @@
 use std::path::Path;
 use std::time::Duration;
 
+use rialto_console::eprintln;
 use rialto_lab::network;
 use serde_json::json;
 

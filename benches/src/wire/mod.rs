@@ -36,6 +36,7 @@ pub(crate) mod ways;
 use std::ffi::OsString;
 use std::path::{Path, PathBuf};
 
+use rialto_console::eprintln;
 use rialto_lab::network::{self, Lab};
 use rialto_local::scratch::Scratch;
 

@@ -9,6 +9,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use rialto_console::eprintln;
 use serde_json::{Value, json};
 
 use super::hosts::Hosts;

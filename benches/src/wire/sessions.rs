@@ -6,6 +6,7 @@
 //! sent directly after a burst of another session. Races of two sessions come last.
 #![expect(clippy::float_arithmetic, reason = "ratios in the result")]
 
+use rialto_console::eprintln;
 use rialto_lab::network;
 use serde_json::{Map, Value, json};
 

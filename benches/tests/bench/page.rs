@@ -68,9 +68,9 @@ mod long {
         let _alone = crate::alone();
         let directory = tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR")).unwrap();
         let faults = ["--kills=1", "--pauses=1", "--partitions=1", "--unplugs=1"];
-        let mut drill = rialto_site::rialto();
+        let mut drill = rialto_harness::rialto();
         drill.args(["cluster", "drill", "--json"]).args(faults).current_dir(&directory);
-        let printed = rialto_site::prints(&mut drill);
+        let printed = rialto_harness::prints(&mut drill);
         assert_fills("cluster-long", &serde_json::from_str(&printed).unwrap());
     }
 }

@@ -5,6 +5,7 @@ use std::{fmt, io};
 use rialto_client::SessionClient;
 use rialto_config::market::{Defined, parse_symbol};
 use rialto_config::{Config, decimal};
+use rialto_console::println;
 use rialto_control_plane::market::read_defined;
 use rialto_engine::order_manager::{Instrument, OrderManager};
 use rialto_protocol::types::command::CorporateAction;

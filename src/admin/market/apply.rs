@@ -8,6 +8,7 @@ use std::path::{Path, PathBuf};
 use rialto_config::Config;
 use rialto_config::market::{Defined, Market, Outline, Plan};
 use rialto_config::secrets::{PortSecrets, load_cluster_key};
+use rialto_console::{eprintln, println};
 use rialto_control_plane::files::{about, write_private};
 use rialto_control_plane::market::{self as host, learn_trades, read_defined};
 use rialto_protocol::types::SessionId;

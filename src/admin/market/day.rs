@@ -2,6 +2,7 @@
 //! day.
 
 use rialto_config::Zone;
+use rialto_console::println;
 use rialto_engine::DAY_LENGTH_MAX;
 use rialto_protocol::types::command::{CommandHeader, DayEnd, DayStart, TimeZone};
 use rialto_protocol::types::event::Event;

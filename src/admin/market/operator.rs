@@ -8,6 +8,7 @@ use std::time::{Duration, Instant};
 
 use rialto_client::{ClientError, Credentials, Heard, Incoming, SessionClient};
 use rialto_config::{Config, default_path};
+use rialto_console::eprintln;
 use rialto_control_plane::{ControlPlane, Error, Role, operator};
 use rialto_protocol::types::command::{AdminHeader, Command, Put};
 use rialto_protocol::types::event::Event;

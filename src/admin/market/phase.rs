@@ -1,6 +1,7 @@
 //! `rialto market halt`, `resume` and `phase`: an operator's changes of phase outside the calendar.
 
 use rialto_config::decimal;
+use rialto_console::println;
 use rialto_control_plane::market::read_defined;
 use rialto_protocol::types::command::{CommandHeader, Halt, Resume, SetPhase};
 use rialto_protocol::types::event::{Event, TradingAction};

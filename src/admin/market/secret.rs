@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 
 use rialto_config::ConfigError;
 use rialto_config::secrets::{PortSecrets, PreparedSecrets, load_cluster_key};
+use rialto_console::{eprintln, println};
 use rialto_protocol::types::command::{CommandHeader, SecretReplace};
 use rialto_protocol::types::{Nanos, PortName, PortSecret, Record, SessionId};
 use zerocopy::FromZeros as _;

@@ -6,6 +6,7 @@ use std::net::Ipv4Addr;
 use std::path::PathBuf;
 
 use rialto_config::Zone;
+use rialto_console::eprintln;
 use rialto_engine::Engine;
 use rialto_engine::matching::BookSide;
 use rialto_engine::order_manager::{Asset, Balance, Instrument, Port};

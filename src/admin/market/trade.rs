@@ -9,6 +9,7 @@ use std::io::{self, IsTerminal as _, Write as _};
 use std::path::Path;
 
 use rialto_config::decimal;
+use rialto_console::{print, println};
 use rialto_event_store::{Reader, StoreError};
 use rialto_protocol::events;
 use rialto_protocol::types::command::{BustTrade, CommandHeader, TradeCorrection};

@@ -3,6 +3,7 @@
 
 use rialto_config::market::Defined;
 use rialto_config::{Config, decimal};
+use rialto_console::println;
 use rialto_control_plane::market::read_defined;
 use rialto_protocol::types::command::{CommandHeader, Transfer};
 use rialto_protocol::types::event::AccountDefined;

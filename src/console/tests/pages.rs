@@ -21,9 +21,9 @@ fn subcommands_of_a_companion_have_pages_and_are_completed() {
     let card = Command::new("card").subcommands([Command::new("list"), Command::new("selftest")]);
     let companion = Command::new("rialto hw").subcommand(card);
     let program = Command::new("rialto").subcommands([Command::new("hw"), Command::new("run")]);
-    rialto_manual::write("rialto", program, &directory).unwrap();
-    rialto_manual::write("rialto-hw", companion, &directory).unwrap();
-    rialto_manual::delegate("rialto", &[("hw", "rialto-hw")], &directory).unwrap();
+    rialto_console::manual::write("rialto", program, &directory).unwrap();
+    rialto_console::manual::write("rialto-hw", companion, &directory).unwrap();
+    rialto_console::manual::delegate("rialto", &[("hw", "rialto-hw")], &directory).unwrap();
 
     let page = fs::read_to_string(directory.join("man/man1/rialto-hw-card-list.1")).unwrap();
     assert!(page.contains("rialto hw card list"), "{page}");

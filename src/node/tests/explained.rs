@@ -1,6 +1,7 @@
 //! Every counter of a node is explained in the documentation, which explains nothing else but the
 //! counters of the FIX gateway: its package compares those.
 
+use rialto_console::counters::Meanings;
 use rialto_control_plane::supervisor::{CompanionCounters, UNCONFINED, WatchCounters};
 use rialto_engine::{EngineCounters, EngineGauges};
 use rialto_gateway::GatewayCounters;
@@ -8,7 +9,6 @@ use rialto_market_data::FeedCounters;
 #[cfg(feature = "aeron")]
 use rialto_market_data::recovery::AeronLineCounters;
 use rialto_market_data::recovery::{RequestsCounters, SnapshotsCounters};
-use rialto_meanings::Meanings;
 use rialto_net::KernelCounters;
 #[cfg(feature = "dpdk")]
 use rialto_net::dpdk::QueueStats;

@@ -4,6 +4,7 @@ use std::time::{Duration, Instant};
 use std::{io, thread};
 
 use rialto_config::Config;
+use rialto_console::println;
 use rialto_control_plane::requests::{self, Request};
 use rialto_control_plane::{ControlPlane, Projection};
 use rialto_engine::Capacity;

@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use rialto_config::Config;
 use rialto_config::venue::Endpoint;
+use rialto_console::println;
 use rialto_control_plane::membership::hosts::Hosts;
 use rialto_control_plane::membership::removal::{REMOVED, REMOVED_REMEDY, was_removed};
 use rialto_control_plane::membership::token;

@@ -9,6 +9,7 @@ use rialto_config::{
     Access, Backend, ClusterTransport, Companions, Config, Durability, PayloadStream, Retention,
     Service, Snapshots,
 };
+use rialto_console::{eprintln, print, println};
 use rialto_control_plane::copies::{State, is_url};
 use rialto_net::{Marking, PortSettings};
 use rialto_runtime::agent::cores;

@@ -15,10 +15,11 @@ use std::process::ExitCode;
 
 use rialto_config::Config;
 use rialto_config::market::Defined;
+use rialto_console::println;
+use rialto_console::version::{IS_TRIAL, TRIAL, TRIAL_REMEDY};
 use rialto_control_plane::market::read_defined;
 use rialto_control_plane::membership::removal::{REMOVED, REMOVED_REMEDY, was_removed};
 use rialto_control_plane::{ControlPlane, operator};
-use rialto_manual::version::{IS_TRIAL, TRIAL, TRIAL_REMEDY};
 use rialto_node::checks::{Diagnosis, Facts, Finding, Level, Question};
 use rialto_runtime::agent::real_time;
 use rialto_runtime::counters::{CounterReader, CountersError};

@@ -4,7 +4,8 @@
 use std::io::ErrorKind;
 use std::path::PathBuf;
 
-use rialto_admin::{AdminError, OutputError};
+use rialto_admin::AdminError;
+use rialto_console::output::OutputError;
 use rialto_lab::LabError;
 use rialto_lab::demo::{BrokerError, DemoError, DiffError};
 

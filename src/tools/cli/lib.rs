@@ -1,8 +1,5 @@
 //! The subcommands of `rialto`: each parses its arguments, calls the library and prints the result.
-
-// For `println!` and its like, which do not panic on a closed pipe.
-#[macro_use]
-extern crate rialto_admin;
+#![warn(clippy::print_stderr)]
 
 mod capacity;
 pub mod client;

@@ -4,8 +4,8 @@ use std::env;
 use std::path::PathBuf;
 use std::process::Command;
 
+pub use rialto_console::help::{try_parse, wrapped_error};
 use rialto_control_plane::programs::{PROGRAMS, VENUE};
-pub use rialto_manual::help::{try_parse, wrapped_error};
 
 use crate::CliError;
 
@@ -27,15 +27,17 @@ pub struct Args {
 /// # Errors
 /// The operating system's error, or a program failed.
 pub fn run(args: &Args, command: clap::Command) -> Result<(), CliError> {
-    rialto_manual::write("rialto", command, &args.directory)?;
-    rialto_manual::delegate("rialto", PROGRAMS, &args.directory)?;
+    rialto_console::manual::write("rialto", command, &args.directory)?;
+    rialto_console::manual::delegate("rialto", PROGRAMS, &args.directory)?;
     for program in PROGRAMS.iter().map(|&(_, program)| program).chain([VENUE]) {
         let path = env::current_exe()?.with_file_name(program);
         if !path.exists() {
             continue;
         }
-        let status =
-            Command::new(&path).arg(rialto_manual::OPTION).arg(&args.directory).status()?;
+        let status = Command::new(&path)
+            .arg(rialto_console::manual::OPTION)
+            .arg(&args.directory)
+            .status()?;
         if !status.success() {
             let failed = format!("{}: {status}", path.display());
             return Err(std::io::Error::other(failed).into());

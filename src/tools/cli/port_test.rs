@@ -7,6 +7,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use rialto_config::{Backend, Config, Service};
+use rialto_console::println;
 use rialto_runtime::counters::CounterReader;
 use socket2::SockRef;
 

@@ -7,6 +7,7 @@ use std::sync::mpsc;
 use std::thread;
 use std::time::{Duration, Instant};
 
+use rialto_console::eprintln;
 use rialto_lab::sim::{Outcome, Plan, run as simulate};
 use rialto_protocol::types::Nanos;
 use serde_json::json;

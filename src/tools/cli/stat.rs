@@ -7,7 +7,7 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use rialto_admin::units;
-use rialto_meanings::{Kind, Meaning, Meanings};
+use rialto_console::counters::{Kind, Meaning, Meanings};
 use rialto_protocol::types::Nanos;
 use rialto_runtime::counters::connections::ConnectionRow;
 use rialto_runtime::counters::{CounterReader, CountersError, LoggedError, logged_errors, sums};

@@ -2,10 +2,7 @@
 //!
 //! [`demo`], [`drill`] and [`soak`] run real processes in a private [`network`]. [`sim`] runs a
 //! whole cluster in one thread from a seed. The harness of the tests is the crate in `harness/`.
-
-// For `println!` and its like, which do not panic on a closed pipe.
-#[macro_use]
-extern crate rialto_admin;
+#![warn(clippy::print_stderr)]
 
 pub mod cores;
 pub mod demo;

@@ -7,6 +7,7 @@ use std::process::Stdio;
 use std::sync::atomic::Ordering;
 use std::{env, thread};
 
+use rialto_console::{eprintln, println};
 use rialto_control_plane::programs::{API, ARCHIVE, DESK, FIX, METRICS, REPORTER, TOP, VENUE};
 use rialto_runtime::agent::real_time;
 use serde_json::Value;

@@ -4,8 +4,8 @@ use std::env;
 use std::path::Path;
 
 use rialto_config::{decimal, market};
+use rialto_console::help::warn;
 use rialto_control_plane::programs::VENUE;
-use rialto_manual::help::warn;
 use rialto_runtime::agent::real_time;
 use toml::{Table, Value};
 

@@ -6,7 +6,7 @@ use std::path::Path;
 use std::sync::mpsc::{self, RecvTimeoutError, Sender};
 use std::{fs, io, thread};
 
-use rialto_manual::help::warn;
+use rialto_console::help::warn;
 
 use super::TURN;
 use super::plan::WEB_FOLDER;

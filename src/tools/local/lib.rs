@@ -4,10 +4,7 @@
 //! The lab and the benchmarks start nodes too. They share its [`children`], [`scratch`] directories
 //! and market files.
 #![expect(clippy::must_use_candidate, reason = "these functions are public for the tools alone")]
-
-// For `println!` and its like, which do not panic on a closed pipe.
-#[macro_use]
-extern crate rialto_admin;
+#![warn(clippy::print_stderr)]
 
 pub mod children;
 mod custom;
@@ -34,10 +31,11 @@ use rialto_client::Credentials;
 use rialto_config::Config;
 use rialto_config::secrets::{PortSecrets, write_private};
 use rialto_config::venue::{Endpoint, Program};
+use rialto_console::help::{warn, wrapped, wrapped_command};
+use rialto_console::println;
 use rialto_control_plane::founding;
 use rialto_control_plane::host_files::{Place, private_directory};
 use rialto_event_store::Reader;
-use rialto_manual::help::{warn, wrapped, wrapped_command};
 use rialto_protocol::types::PortName;
 use rialto_protocol::wire::itch::PRICE_DECIMALS;
 use rialto_runtime::counters::CounterReader;

@@ -4,8 +4,9 @@ use std::path::Path;
 use std::{env, io};
 
 use rialto_config::venue::Program;
+use rialto_console::eprintln;
+use rialto_console::help::warn;
 use rialto_control_plane::programs::{API, DESK, FIX, METRICS, REPORTER, VENUE};
-use rialto_manual::help::warn;
 
 use super::keys::KEYS;
 use super::market::{Market, WEB};

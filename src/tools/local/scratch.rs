@@ -12,6 +12,7 @@ use std::thread;
 use std::time::Duration;
 use std::{env, fs, io};
 
+use rialto_console::eprintln;
 use rialto_runtime::agent::real_time;
 use rialto_runtime::sys::file::is_in_memory;
 use rialto_runtime::sys::log_memory::remove_with_hot_segments;

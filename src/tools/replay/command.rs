@@ -9,9 +9,10 @@ use std::time::{Duration, Instant};
 use std::{env, fs};
 
 use rialto_client::{Addresses, Credentials};
+use rialto_console::format;
+use rialto_console::{eprintln, print, println};
 use rialto_local::market::{Market, Participant, USER, WEB};
 use rialto_local::{Local, Plan, SiteArgs, TURN, credentials, operate, stop_flag};
-use rialto_manual::format;
 use serde_json::json;
 
 use crate::cursor::Cursor;

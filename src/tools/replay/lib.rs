@@ -4,10 +4,7 @@
 //! `market`, with which a local venue starts. In the second, `player` hands each message to
 //! `convert` at its time, and `session` sends the orders that result. `verify` compares. `lockstep`
 //! takes the place of venue, player and session with an engine in the record's time.
-
-// For `println!` and its like, which do not panic on a closed pipe.
-#[macro_use]
-extern crate rialto_admin;
+#![warn(clippy::print_stderr)]
 
 mod book;
 mod command;

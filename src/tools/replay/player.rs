@@ -5,8 +5,9 @@ use std::str::FromStr;
 use std::thread;
 use std::time::{Duration, Instant};
 
+use rialto_console::format;
+use rialto_console::println;
 use rialto_local::Local;
-use rialto_manual::format;
 
 use crate::cursor::Cursor;
 use crate::error::Result;

@@ -3,6 +3,8 @@
 use std::io::{IsTerminal as _, stderr};
 use std::time::{Duration, Instant};
 
+use rialto_console::eprint;
+
 const INTERVAL: Duration = Duration::from_millis(200);
 const CELLS: usize = 30;
 const CLEAR_LINE: &str = "\x1b[K";

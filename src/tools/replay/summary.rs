@@ -2,7 +2,7 @@
 
 use std::fmt::Write as _;
 
-use rialto_manual::format;
+use rialto_console::format;
 use serde_json::{Map, Value, json};
 
 use crate::cursor::Cursor;

@@ -12,6 +12,7 @@ use std::time::Duration;
 use std::{env, thread};
 
 use clap::Parser as _;
+use rialto_console::println;
 use rialto_local::error::Result;
 use rialto_local::operate;
 use rialto_protocol::types::{PortName, Symbol};

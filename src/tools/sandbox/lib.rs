@@ -2,10 +2,7 @@
 //!
 //! The venue is a real one. Faults are made in front of it, by `proxy` for TCP, by `ufo` for UFO
 //! and by `relay` for the feed, so no program of a real venue has a switch for them.
-
-// For `println!` and its like, which do not panic on a closed pipe.
-#[macro_use]
-extern crate rialto_admin;
+#![warn(clippy::print_stderr)]
 
 mod faults;
 mod phases;
@@ -24,6 +21,7 @@ use std::time::{Duration, Instant};
 use std::{io, thread};
 
 use rialto_config::venue::{Endpoint, Program};
+use rialto_console::println;
 use rialto_local::demo_market::{DemoMarket, ORDERS};
 use rialto_local::error::Result;
 use rialto_local::market::{Market, OPERATOR, USER};

@@ -179,7 +179,7 @@ impl Arguments {
 }
 
 fn main() -> ExitCode {
-    let mut arguments = rialto_manual::help::parse::<Arguments>();
+    let mut arguments = rialto_console::help::parse::<Arguments>();
     if let Some(seconds) = arguments.soak {
         return soak::run(&mut arguments, seconds).unwrap_or_else(|error| {
             eprintln!("soak: {error}");

@@ -7,7 +7,7 @@ use rialto::net::ConnectionId;
 use rialto::wire::ouch::Outbound;
 use rialto::wire::soup::{self, Packet};
 use rialto::wire::ufo::{self, Downstream, Upstream};
-use rialto_site::pipeline::orders::packet;
+use rialto_harness::pipeline::orders::packet;
 
 use super::wire::{Datagram, Wire};
 

@@ -27,7 +27,7 @@ use rialto::event_store::SEGMENT_BYTES_MIN;
 use rialto::types::{Nanos, Side, TimeInForce};
 use rialto::wire::ouch::Outbound;
 use rialto::wire::soup::CLIENT_HEARTBEAT;
-use rialto_site::pipeline::{Pipeline, orders, ports};
+use rialto_harness::pipeline::{Pipeline, orders, ports};
 
 use self::client::{Client, Stream};
 use self::wire::WireEnd;

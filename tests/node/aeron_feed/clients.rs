@@ -5,7 +5,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use rialto_site::{
+use rialto_harness::{
     Running, Scratch, Site, eventually, installed, rialto, signal, succeeds, wait_for,
 };
 use serde_json::Value;

@@ -3,7 +3,7 @@
 use std::fs;
 
 use rialto_config::venue::Program;
-use rialto_site::{Port, Running, Scratch, Transport, Venue, VenuePlan, eventually, rialto};
+use rialto_harness::{Port, Running, Scratch, Transport, Venue, VenuePlan, eventually, rialto};
 
 #[test]
 fn every_host_publishes_at_its_own_address_and_no_companion_gets_the_socket() {
@@ -57,7 +57,7 @@ mod long {
     use rialto::wire::ouch::{Enter, Options};
     use rialto_client::{Incoming, SessionClient};
     use rialto_config::venue::Endpoint;
-    use rialto_site::{SOON, credentials, immediate, order, prints, said};
+    use rialto_harness::{SOON, credentials, immediate, order, prints, said};
 
     use super::*;
 
@@ -106,7 +106,7 @@ mod long {
         let (address, secrets) = (venue.public(Endpoint::OrderEntry), venue.secrets());
         let broker = std::thread::spawn(move || {
             while !IS_OVER.load(Relaxed) {
-                let mut client = rialto_site::wait_for("the broker logs in", || {
+                let mut client = rialto_harness::wait_for("the broker logs in", || {
                     let (login, next) =
                         (credentials(&secrets, "ALFA01").unwrap(), ANSWERED.load(Relaxed) + 2);
                     SessionClient::login(address, login, SessionId::BLANK, next.into(), SOON).ok()

@@ -8,7 +8,7 @@ mod world;
 use rialto::types::command::Command;
 use rialto::types::{FRAME_COMMANDS_MAX, Nanos, Side};
 use rialto::wire::soup::CLIENT_HEARTBEAT;
-use rialto_site::Random;
+use rialto_harness::Random;
 
 use self::world::{BrokerHost, World};
 

@@ -8,8 +8,8 @@ use rialto::gateway::Gateway;
 use rialto::net::KernelTransport;
 use rialto::types::{Nanos, Side};
 use rialto::wire::soup::CLIENT_HEARTBEAT;
-use rialto_site::eventually;
-use rialto_site::pipeline::orders::{enter, packet};
+use rialto_harness::eventually;
+use rialto_harness::pipeline::orders::{enter, packet};
 
 use super::DEPARTURE;
 use super::world::World;

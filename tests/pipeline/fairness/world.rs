@@ -12,9 +12,9 @@ use rialto::net::ethernet::{ETHER_TYPE_ARP, MacAddress};
 use rialto::net::ipv4::Ipv4Network;
 use rialto::net::{ClientConnection, ClientHost, MemoryDevice, Stack};
 use rialto::types::{Nanos, Side, TimeInForce};
-use rialto_site::Random;
-use rialto_site::pipeline::orders::{order, packet};
-use rialto_site::pipeline::{Pipeline, port_name, ports};
+use rialto_harness::Random;
+use rialto_harness::pipeline::orders::{order, packet};
+use rialto_harness::pipeline::{Pipeline, port_name, ports};
 
 use super::tap::{Tap, UDP, number, packets, payload};
 use crate::network::{OURS, THEIR_MAC, send_datagram, send_frame, stack, tcp_and_udp};

@@ -6,7 +6,7 @@ use std::time::Instant;
 use rialto::consensus::udp::{Sockets, UdpConfig, UdpTransport};
 use rialto::consensus::{MESSAGE_BYTES_MAX, Transport as _};
 use rialto::sys::alloc_count::counted;
-use rialto_site::SOON;
+use rialto_harness::SOON;
 
 /// An address on loopback that belongs to this process alone.
 fn place(host: u8, port: u16) -> SocketAddrV4 {

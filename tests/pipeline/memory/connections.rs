@@ -9,7 +9,7 @@ use std::time::Instant;
 use rialto::net::{ConnectionId, KernelConfig, NetEvent, Transport};
 use rialto::sys::alloc_count::{counted, counted_bytes};
 use rialto::types::Nanos;
-use rialto_site::SOON;
+use rialto_harness::SOON;
 
 use crate::network::{connect, kernel, loopback};
 

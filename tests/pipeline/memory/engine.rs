@@ -17,7 +17,7 @@ use rialto::types::{
     Nanos, Phase, PortId, Price, Quantity, Record, RiskKey, RiskScope, SessionId, Side, Symbol,
     TimeInForce, TradeSide, TradeTerms, UserRefNum, split_record,
 };
-use rialto_site::commands::At;
+use rialto_harness::commands::At;
 use zerocopy::FromZeros;
 
 const CAPACITY: Capacity = Capacity {

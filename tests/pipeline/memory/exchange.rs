@@ -10,9 +10,9 @@ use rialto::net::Transport;
 use rialto::sys::alloc_count::{counted, counted_bytes};
 use rialto::types::Nanos;
 use rialto::wire::soup::{self, Packet};
-use rialto_site::SOON;
-use rialto_site::pipeline::Pipeline;
-use rialto_site::pipeline::orders::packet;
+use rialto_harness::SOON;
+use rialto_harness::pipeline::Pipeline;
+use rialto_harness::pipeline::orders::packet;
 
 /// Small, so that the logs use several segments.
 pub(super) const SEGMENT_BYTES: u64 = 1 << 20;

@@ -13,7 +13,7 @@ use rialto::net::{KernelTransport, MemoryDevice, Stack, StackOptions, Transport 
 use rialto::sys::alloc_count::counted;
 use rialto::types::{Nanos, Quantity, Side, Symbol, TimeInForce};
 use rialto::wire::ouch42::{self, Token};
-use rialto_site::pipeline::orders::order;
+use rialto_harness::pipeline::orders::order;
 use zerocopy::IntoBytes as _;
 
 use super::exchange::{Client, Exchange};

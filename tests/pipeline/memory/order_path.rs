@@ -10,9 +10,9 @@ use rialto::net::{ClientConnection, ClientHost, MemoryDevice, NetEvent, StackCon
 use rialto::sys::alloc_count::{counted, counted_bytes, counted_held, uncounted};
 use rialto::types::command::{CommandHeader, NewOrder, PortUp, SetPhase};
 use rialto::types::{Epoch, Line, Nanos, Phase, PortId, Price, Record, Side, TimeInForce};
-use rialto_site::commands::At;
-use rialto_site::pipeline::orders::{cancel, order};
-use rialto_site::pipeline::{Core, fees_and_limits};
+use rialto_harness::commands::At;
+use rialto_harness::pipeline::orders::{cancel, order};
+use rialto_harness::pipeline::{Core, fees_and_limits};
 use zerocopy::FromZeros as _;
 
 use super::exchange::{Exchange, SEGMENT_BYTES, Wire};

@@ -7,8 +7,8 @@ use std::path::Path;
 use std::process::Command;
 
 use rialto::sys::scheduling::{CoreSet, thread_id, threads_of};
-use rialto_site::process::{children, is_running, read};
-use rialto_site::{Scratch, eventually, must_say, signal, succeeds};
+use rialto_harness::process::{children, is_running, read};
+use rialto_harness::{Scratch, eventually, must_say, signal, succeeds};
 use serde_json::Value;
 
 use super::{Demo, command, without_network_rights};
@@ -148,7 +148,7 @@ fn after_sigkill_no_process_or_socket_remains_and_the_next_demo_removes_the_logs
     let all = descendants(outer);
     assert_eq!(all.len(), 4, "the inner process, the node, the clients and the page's server");
     // Without its inner process, the outer one would remove the logs itself.
-    rialto_site::process::suspend(outer);
+    rialto_harness::process::suspend(outer);
     signal(all[0], "KILL");
     demo.started.process.kill().unwrap();
     demo.started.process.wait().unwrap();
@@ -176,7 +176,7 @@ fn use_one_core() {
 
 /// Runs a demo to its end, and returns its last line.
 fn result(demo: &mut Command) -> Value {
-    serde_json::from_str(rialto_site::prints(demo).lines().last().unwrap()).unwrap()
+    serde_json::from_str(rialto_harness::prints(demo).lines().last().unwrap()).unwrap()
 }
 
 /// The process of a demo that has these words in its command line.

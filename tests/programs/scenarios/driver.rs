@@ -10,7 +10,7 @@ use rialto::client::{
 use rialto::types::{
     AccountId, ClientOrderId, MatchNumber, Price, Quantity, Side, Symbol, UserRefNum,
 };
-use rialto_site::SOON;
+use rialto_harness::SOON;
 
 use super::ANSWER;
 

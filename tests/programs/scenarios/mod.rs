@@ -10,7 +10,7 @@ use std::process::{Child, ChildStdout, Command, Stdio};
 use std::time::Instant;
 use std::{env, fs};
 
-use rialto_site::{SOON, rialto, succeeds};
+use rialto_harness::{SOON, rialto, succeeds};
 use serde_json::Value;
 
 use crate::replay::{Place, Started};

@@ -9,9 +9,9 @@ use std::time::{Duration, Instant};
 
 use futures_util::{SinkExt as _, StreamExt as _};
 use rialto::agent::real_time;
+use rialto_harness::http::{Answer, now};
+use rialto_harness::{Caller, connect};
 use rialto_runtime::sync::lock;
-use rialto_site::http::{Answer, now};
-use rialto_site::{Caller, connect};
 use serde_json::json;
 use tokio::net::TcpSocket;
 use tokio::time::sleep;

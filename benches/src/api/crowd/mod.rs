@@ -11,10 +11,10 @@ use std::{io, thread};
 use rialto::config::venue::Program;
 use rialto::sys::process::raise_file_limit;
 use rialto::types::Side;
+use rialto_harness::http::now;
+use rialto_harness::{Caller, order, process};
 use rialto_runtime::sync::lock;
 use rialto_runtime::sys::scheduling::threads_of;
-use rialto_site::http::now;
-use rialto_site::{Caller, order, process};
 use serde::Serialize;
 use tokio::runtime::Builder;
 

@@ -9,8 +9,8 @@ use rialto::client::SessionClient;
 use rialto::config::venue::{Endpoint, Program};
 use rialto::types::{AccountId, Side};
 use rialto::wire::ouch::{Enter, Options};
+use rialto_harness::{Caller, Venue, order, output};
 use rialto_local::scratch::Scratch;
-use rialto_site::{Caller, Venue, order, output};
 
 use crate::harness::durability::Durability;
 use crate::harness::ouch::{await_message, enter};

@@ -9,8 +9,8 @@ use rialto::client::FeedOrder;
 use rialto::net::{ClientConnection, ClientHost, DpdkDevice};
 use rialto::types::Nanos;
 use rialto::wire::soup;
+use rialto_harness::{Venue, credentials};
 use rialto_runtime::agent::real_time;
-use rialto_site::{Venue, credentials};
 
 use super::SESSIONS;
 use crate::day::orders::{Answer, Orders, Request};

@@ -21,9 +21,9 @@ use rialto::net::ethernet::EthernetHeader;
 use rialto::net::ipv4::{Ipv4Header, PROTOCOL_TCP};
 use rialto::net::{DpdkDevice, PortSettings, Ports};
 use rialto::types::{Nanos, Symbol};
+use rialto_harness::{PLACEMENTS, Switch, Venue, VenuePlan};
 use rialto_lab::cores::SpinningCores;
 use rialto_runtime::agent::real_time;
-use rialto_site::{PLACEMENTS, Switch, Venue, VenuePlan};
 use serde_json::json;
 
 use super::clients::{Clients, Target, Times};
@@ -134,9 +134,9 @@ fn cluster_plan(
     let mut plan = venue_plan(bench.venue, folder, cores, &front(1))?
         .hosts(HOSTS)
         .transport(match transport {
-            Transport::Udp => rialto_site::Transport::Udp,
-            Transport::Multicast => rialto_site::Transport::Multicast,
-            Transport::Aeron => rialto_site::Transport::Aeron,
+            Transport::Udp => rialto_harness::Transport::Udp,
+            Transport::Multicast => rialto_harness::Transport::Multicast,
+            Transport::Aeron => rialto_harness::Transport::Aeron,
         })
         .cluster_port(&back(1));
     for host in 2..=HOSTS {

@@ -6,10 +6,11 @@ use std::fs;
 use std::path::Path;
 
 use rialto::types::Nanos;
+use rialto_console::eprintln;
+use rialto_console::format::count;
+use rialto_harness::{Venue, process};
 use rialto_lab::cores::SpinningCores;
-use rialto_manual::format::count;
 use rialto_runtime::sys::scheduling::{ThreadTimes, prefer_short_slices, thread_id};
-use rialto_site::{Venue, process};
 use serde::Serialize;
 use serde_json::json;
 

@@ -20,8 +20,9 @@ use std::path::Path;
 use std::process::Stdio;
 
 use rialto::agent::pin;
+use rialto_console::eprintln;
+use rialto_harness::VenuePlan;
 use rialto_lab::cores::SpinningCores;
-use rialto_site::VenuePlan;
 
 use super::args::VenueOptions;
 use super::search::TRIAL_SECONDS;

@@ -18,8 +18,8 @@ use rialto::agent::pin;
 use rialto::sys::prefault::prefaulted_room;
 use rialto::wire::ouch::Outbound;
 use rialto::wire::soup::{self, Packet};
+use rialto_harness::process;
 use rialto_runtime::quantile::{median, quantiles};
-use rialto_site::process;
 use rialto_workloads::Workload;
 use serde_json::{Value, json};
 

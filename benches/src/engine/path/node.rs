@@ -11,8 +11,8 @@ use rialto::engine::Capacity;
 use rialto::gateway::{GatewayConfig, Traces};
 use rialto::ring::{Consumer, ring};
 use rialto::types::Nanos;
+use rialto_harness::pipeline::{Core, fees_and_limits, login, port_name};
 use rialto_local::market_file::MarketFile;
-use rialto_site::pipeline::{Core, fees_and_limits, login, port_name};
 use rialto_workloads::{OPENING, Workload, symbol};
 
 use super::cable::Cable;

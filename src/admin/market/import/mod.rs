@@ -12,6 +12,7 @@ use std::io::{self, Read as _, Write as _};
 use std::path::{Path, PathBuf};
 
 use encoding_rs::Encoding;
+use rialto_console::eprintln;
 use rialto_runtime::sys::file::sync_output;
 
 use self::companies::Import;

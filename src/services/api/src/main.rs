@@ -67,9 +67,9 @@ enum Command {
 }
 
 fn main() -> ExitCode {
-    rialto_manual::on_request::<Arguments>("rialto-api");
+    rialto_console::manual::on_request::<Arguments>("rialto-api");
     rialto_runtime::sys::process::keep_files_private();
-    let arguments = rialto_manual::help::parse::<Arguments>();
+    let arguments = rialto_console::help::parse::<Arguments>();
     let done =
         arguments.log.start(queued_stderr()).map_err(Failure::from).and_then(|()| match &arguments
             .command

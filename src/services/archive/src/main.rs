@@ -70,9 +70,9 @@ enum Command {
 }
 
 fn main() -> ExitCode {
-    rialto_manual::on_request::<Arguments>("rialto-archive");
+    rialto_console::manual::on_request::<Arguments>("rialto-archive");
     rialto_runtime::sys::process::keep_files_private();
-    match run(&rialto_manual::help::parse::<Arguments>().command) {
+    match run(&rialto_console::help::parse::<Arguments>().command) {
         Ok(()) if UNSAID.load(Ordering::Relaxed) => ExitCode::FAILURE,
         Ok(()) => ExitCode::SUCCESS,
         Err(error) => {

@@ -6,9 +6,9 @@ use rialto_desk::{Arguments, run};
 use rialto_runtime::logging::{fail, queued_stderr};
 
 fn main() -> ExitCode {
-    rialto_manual::on_request::<Arguments>("rialto-desk");
+    rialto_console::manual::on_request::<Arguments>("rialto-desk");
     rialto_runtime::sys::process::keep_files_private();
-    let arguments = rialto_manual::help::parse::<Arguments>();
+    let arguments = rialto_console::help::parse::<Arguments>();
     if let Err(error) = arguments.log.start(queued_stderr()) {
         fail("rialto", error);
         return ExitCode::FAILURE;

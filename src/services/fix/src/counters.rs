@@ -265,7 +265,7 @@ impl Files {
 
 #[cfg(test)]
 mod tests {
-    use rialto_meanings::Meanings;
+    use rialto_console::counters::Meanings;
 
     use super::*;
 

@@ -96,9 +96,9 @@ enum Command {
 }
 
 fn main() -> ExitCode {
-    rialto_manual::on_request::<Arguments>("rialto-fix");
+    rialto_console::manual::on_request::<Arguments>("rialto-fix");
     rialto_runtime::sys::process::keep_files_private();
-    let arguments = rialto_manual::help::parse::<Arguments>();
+    let arguments = rialto_console::help::parse::<Arguments>();
     let result =
         arguments.log.start(queued_stderr()).map_err(Failure::from).and_then(|()| match &arguments
             .command

@@ -92,8 +92,8 @@ enum Command {
 }
 
 fn main() -> ExitCode {
-    rialto_manual::on_request::<Arguments>("rialto-hw");
-    let arguments = rialto_manual::help::try_parse::<Arguments>(Arguments::command);
+    rialto_console::manual::on_request::<Arguments>("rialto-hw");
+    let arguments = rialto_console::help::try_parse::<Arguments>(Arguments::command);
     let arguments = arguments.unwrap_or_else(|error| {
         // Fails only if the output is closed.
         let _ = error.print();

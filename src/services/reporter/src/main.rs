@@ -78,9 +78,9 @@ enum Command {
 }
 
 fn main() -> ExitCode {
-    rialto_manual::on_request::<Arguments>("rialto-reporter");
+    rialto_console::manual::on_request::<Arguments>("rialto-reporter");
     rialto_runtime::sys::process::keep_files_private();
-    let arguments = rialto_manual::help::parse::<Arguments>();
+    let arguments = rialto_console::help::parse::<Arguments>();
     rialto_runtime::logging::queued_stderr();
     if let Err(error) = arguments.log.choose() {
         fail("rialto", error);

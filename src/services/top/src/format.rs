@@ -1,6 +1,6 @@
 //! Compact formatting of numbers, sizes and times.
 
-pub(crate) use rialto_manual::format::{count, time};
+pub(crate) use rialto_console::format::{count, time};
 use rialto_protocol::types::Nanos;
 
 /// A size in a suitable binary unit.

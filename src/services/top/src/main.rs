@@ -38,8 +38,8 @@ const CATCH_UP_MAX: Duration = Duration::from_secs(10);
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
 fn main() -> ExitCode {
-    rialto_manual::on_request::<Arguments>("rialto-top");
-    let arguments = rialto_manual::help::parse::<Arguments>();
+    rialto_console::manual::on_request::<Arguments>("rialto-top");
+    let arguments = rialto_console::help::parse::<Arguments>();
     let done = arguments.log.choose().map_err(io::Error::other).and_then(|_| run(&arguments));
     match done {
         Err(error) if error.kind() != ErrorKind::BrokenPipe => {
@@ -59,7 +59,7 @@ fn run(arguments: &Arguments) -> io::Result<()> {
     let market = Market::follow(&logs)?;
     let model = Model::new(logs, watcher, market);
     let interval = Duration::from_secs(arguments.interval);
-    if rialto_manual::terminal::is_screen() && io::stdin().is_terminal() {
+    if rialto_console::terminal::is_screen() && io::stdin().is_terminal() {
         let mut terminal = ratatui::try_init()?;
         let shown = show(&mut terminal, model, interval);
         ratatui::try_restore()?;

@@ -11,7 +11,7 @@ use prometheus_client::encoding::{DescriptorEncoder, EncodeMetric, prometheus_te
 use prometheus_client::metrics::counter::ConstCounter;
 use prometheus_client::metrics::gauge::ConstGauge;
 use prometheus_client::registry::Registry;
-use rialto_meanings::{Kind, Meaning, Meanings};
+use rialto_console::counters::{Kind, Meaning, Meanings};
 use rialto_runtime::counters::{LoggedError, Rejects};
 use rialto_runtime::sync::lock;
 

@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use rialto_config::venue::Venue;
 use rialto_config::{Config, secrets};
+use rialto_console::{eprintln, println};
 use rialto_control_plane::files::{about, write_private};
 use rialto_control_plane::host_files::Place;
 use rialto_control_plane::membership::hosts::Hosts;

@@ -1,9 +1,6 @@
 //! The `rialto-venue` program: the commands that set up and keep a venue. `rialto` runs it with
 //! the subcommand as it was typed, so `rialto init` is `rialto-venue init`.
-
-// For `println!`, which does not panic on a closed pipe.
-#[macro_use]
-extern crate rialto_admin;
+#![warn(clippy::print_stderr)]
 
 mod backup;
 mod copies;
@@ -57,9 +54,9 @@ enum Command {
 }
 
 fn main() -> ExitCode {
-    rialto_manual::on_request::<Arguments>("rialto-venue");
-    run(rialto_manual::help::parse::<Arguments>()).unwrap_or_else(|error| {
-        fail("rialto", rialto_manual::help::wrapped_error(error));
+    rialto_console::manual::on_request::<Arguments>("rialto-venue");
+    run(rialto_console::help::parse::<Arguments>()).unwrap_or_else(|error| {
+        fail("rialto", rialto_console::help::wrapped_error(error));
         ExitCode::FAILURE
     })
 }
@@ -77,6 +74,6 @@ fn run(Arguments { log, command }: Arguments) -> Result<ExitCode, Failure> {
         Command::Link(args) => link::run(&args)?,
         Command::Key(args) => key::run(&args)?,
     }
-    rialto_admin::written()?;
+    rialto_console::output::written()?;
     Ok(ExitCode::SUCCESS)
 }

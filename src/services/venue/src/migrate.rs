@@ -10,6 +10,7 @@ use std::process::Command;
 use rialto_admin::market::use_up_references;
 use rialto_config::Config;
 use rialto_config::venue::Program;
+use rialto_console::println;
 use rialto_control_plane::ControlPlane;
 use rialto_control_plane::files::about;
 use rialto_control_plane::programs::{API, DESK};

@@ -14,6 +14,7 @@ use std::time::Duration;
 
 use rialto_admin::{secret_in, units};
 use rialto_client::{Addresses, ClientError, Credentials, Protocol, SessionClient};
+use rialto_console::eprintln;
 use rialto_control_plane::signals;
 use rialto_protocol::types::SessionId;
 use rialto_protocol::wire::inquiry;

@@ -10,6 +10,7 @@ use std::sync::mpsc::{Receiver, RecvTimeoutError, TryRecvError};
 use std::time::{Duration, Instant};
 
 use rialto_client::{ClientError, SessionClient};
+use rialto_console::eprintln;
 use rialto_protocol::types::{
     ClientOrderId, Conditions, DisconnectPolicy, Nanos, Price, Quantity, Side, Symbol, UserRefNum,
 };

@@ -3,8 +3,9 @@
 
 use std::io::{IsTerminal as _, stdout};
 
-use rialto_manual::help::wrapped;
-use rialto_manual::terminal::size;
+use rialto_console::help::wrapped;
+use rialto_console::print;
+use rialto_console::terminal::size;
 use rialto_node::checks::{Diagnosis, Finding, Level, Question};
 
 /// The indentation of remedies and of continued lines.

@@ -9,7 +9,7 @@ use std::time::{Duration, Instant};
 use std::{env, io, thread};
 
 use rialto_config::{Config, Durability};
-use rialto_manual::format::{count, time};
+use rialto_console::format::{count, time};
 use rialto_node::checks::{Finding, Level, Question};
 use rialto_protocol::types::command::{Cancel, NewOrder};
 use rialto_protocol::types::{FRAME_HEADER_BYTES, LINE_BYTES, Nanos};

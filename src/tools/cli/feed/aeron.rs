@@ -5,6 +5,7 @@ use std::net::SocketAddr;
 use std::time::{Duration, Instant};
 
 use rialto_client::{Addresses, AeronFeed, AeronNotice};
+use rialto_console::eprintln;
 use rialto_net::aeron::FeedChannel;
 use serde_json::Value;
 

@@ -4,6 +4,7 @@ use std::io::{self, Write as _};
 use std::path::PathBuf;
 use std::process::ExitCode;
 
+use rialto_console::eprintln;
 use rialto_event_store::Frame;
 use rialto_event_store::difference::{Difference, first_difference};
 use rialto_protocol::types::Position;

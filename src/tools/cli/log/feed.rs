@@ -4,6 +4,7 @@ use std::path::PathBuf;
 use std::{fs, io};
 
 use rialto_admin::units;
+use rialto_console::println;
 use rialto_event_store::LogKind;
 use rialto_market_data::DayExport;
 use rialto_protocol::types::event::Event;

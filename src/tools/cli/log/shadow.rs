@@ -12,6 +12,7 @@ use std::time::{Duration, Instant};
 use std::{io, thread};
 
 use rialto_config::{Config, secrets};
+use rialto_console::println;
 use rialto_control_plane::signals;
 use rialto_control_plane::supervisor::output_to_log;
 use rialto_engine::{ApplyError, Engine, IndexSeed};

@@ -2,6 +2,7 @@
 
 use std::path::{Path, PathBuf};
 
+use rialto_console::eprintln;
 use rialto_event_store::{Damage, Frame, LogKind, LogRecord, Reader, StoreError};
 use rialto_node::Progress;
 use rialto_protocol::types::{FRAME_HEADER_BYTES, FrameHeader, LINE_BYTES, Position, RecordError};

@@ -6,9 +6,9 @@ use std::io::{self, IsTerminal as _, Write as _};
 use std::thread;
 use std::time::Duration;
 
+use rialto_console::format;
 use rialto_engine::matching::{BookSide, LevelView};
 use rialto_event_store::WriterState;
-use rialto_manual::format;
 use rialto_market_data::views::{Day, Follower, Instrument, Trades};
 use rialto_protocol::types::event::Indication;
 use rialto_protocol::types::{Nanos, Symbol};

@@ -3,8 +3,8 @@
 use std::io::{self, BufWriter, Write};
 
 use rialto_admin::units;
+use rialto_console::format;
 use rialto_event_store::Reader;
-use rialto_manual::format;
 use rialto_market_data::views::{Candle, Resolution};
 use rialto_protocol::types::{Date, Nanos, Symbol};
 use serde_json::json;

@@ -4,8 +4,8 @@ use std::collections::HashMap;
 use std::io::{self, BufWriter, Write};
 
 use rialto_admin::units::show_time;
+use rialto_console::format;
 use rialto_engine::matching::BookSide;
-use rialto_manual::format;
 use rialto_market_data::views::{Amended, Follower, Trade};
 use rialto_protocol::types::{Cross, Date, InstrumentId, Nanos, Symbol};
 use serde_json::json;

@@ -8,11 +8,12 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::{env, fs};
 
+use rialto_console::eprintln;
+use rialto_console::terminal;
 use rialto_control_plane::programs::REPORTER;
 use rialto_local::children::ProcessError;
 use rialto_local::program;
 use rialto_local::scratch::{Scratch, remove_abandoned};
-use rialto_manual::terminal;
 use rialto_runtime::sys::{file, process};
 
 use super::backend::Backend;

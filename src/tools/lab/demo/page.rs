@@ -12,6 +12,7 @@ use std::sync::mpsc::{Sender, channel};
 use std::thread;
 use std::time::Duration;
 
+use rialto_console::eprintln;
 use rialto_control_plane::programs::API;
 use rialto_control_plane::supervisor::Companion;
 use rialto_local::children::{ProcessError, tail};

@@ -4,7 +4,7 @@
 use std::fmt;
 use std::time::Duration;
 
-use rialto_manual::format::time;
+use rialto_console::format::time;
 use rialto_runtime::counters::CounterReader;
 use rialto_traders::{Counts, Tally};
 use serde::{Deserialize, Serialize};

@@ -12,8 +12,8 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::mpsc::{Receiver, Sender, channel};
 
+use rialto_console::terminal;
 use rialto_local::children::ProcessError;
-use rialto_manual::terminal;
 use signal_hook::consts::{SIGCONT, SIGTSTP};
 
 use super::place::Place;

@@ -8,6 +8,7 @@ use std::process::Command;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
+use rialto_console::eprint;
 use rialto_control_plane::supervisor::Companion;
 use rialto_local::children::{Children, ProcessError, ProcessId, Said};
 use rialto_local::demo_market::DemoMarket;

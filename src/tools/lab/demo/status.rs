@@ -5,9 +5,9 @@ use std::iter::repeat_n;
 use std::path::Path;
 use std::time::Duration;
 
-use rialto_manual::format::{count, time};
-use rialto_manual::graph::Series;
-use rialto_manual::terminal::{self, BLUE, GOLD, GREEN, LINE, MICRO, ORANGE, cut, width};
+use rialto_console::format::{count, time};
+use rialto_console::graph::Series;
+use rialto_console::terminal::{self, BLUE, GOLD, GREEN, LINE, MICRO, ORANGE, cut, width};
 use rialto_traders::Tally;
 
 use super::Args;

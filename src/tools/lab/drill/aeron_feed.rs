@@ -5,6 +5,7 @@ use std::fs;
 use std::net::{Ipv4Addr, SocketAddrV4};
 use std::path::{Path, PathBuf};
 
+use rialto_console::eprintln;
 use rialto_event_store::Reader;
 use rialto_local::children::{Children, ProcessId};
 use rialto_local::{program, quoted};

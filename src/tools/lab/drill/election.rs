@@ -7,6 +7,8 @@ use std::path::Path;
 use std::time::{Duration, Instant};
 use std::{fmt, thread};
 
+use rialto_console::eprintln;
+
 /// The default of `cluster.election_ms`.
 const DEFAULT_MS: u32 = 100;
 /// Range of the timeouts for a host that stalls, and the step between them.

@@ -10,6 +10,7 @@ use std::time::{Duration, Instant};
 
 use rialto_client::{FeedOrder, FeedSocket};
 use rialto_config::secrets::PortSecrets;
+use rialto_console::{eprint, eprintln};
 use rialto_event_store::Reader;
 use rialto_local::children::Said;
 

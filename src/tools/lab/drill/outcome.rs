@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use rialto_console::println;
 use serde_json::{Map, Value, json};
 
 use super::aeron_feed::Subscribed;

@@ -6,7 +6,7 @@ use std::fs::{self, File};
 use std::io;
 use std::path::Path;
 
-use rialto_manual::format;
+use rialto_console::format;
 use rialto_protocol::types::event::Event;
 use rialto_text::csv::as_text;
 use rialto_text::decimal::trimmed;

@@ -16,8 +16,7 @@ use crate::records::{Message, now};
 use crate::script::step_of;
 
 const PIPE: &str = include_str!("pipe.py");
-const DICTIONARY: &str =
-    include_str!("../../../../docs/connecting/quickfix/FIX44-Rialto.xml");
+const DICTIONARY: &str = include_str!("../../../../docs/connecting/quickfix/FIX44-Rialto.xml");
 
 pub(super) fn run(shared: &Shared, python: &Path) -> Result<(), Failure> {
     let (directory, port) = (shared.site.directory.join("quickfix"), QUICKFIX.port);

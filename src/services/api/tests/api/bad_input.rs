@@ -3,8 +3,8 @@
 use std::io::{Read as _, Write as _};
 use std::net::TcpStream;
 
-use rialto_site::http::{Caller, now};
-use rialto_site::{VenuePlan, eventually, installed, wait_for};
+use rialto_harness::http::{Caller, now};
+use rialto_harness::{VenuePlan, eventually, installed, wait_for};
 use serde_json::{Value, json};
 
 use crate::site::ApiVenue;

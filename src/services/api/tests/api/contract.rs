@@ -2,7 +2,7 @@
 
 use std::process::Command;
 
-use rialto_site::{Scratch, prints, python};
+use rialto_harness::{Scratch, prints, python};
 
 use crate::site::ApiVenue;
 

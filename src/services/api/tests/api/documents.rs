@@ -5,7 +5,7 @@ use std::collections::HashSet;
 use std::fs;
 use std::process::Command;
 
-use rialto_site::{installed, prints, python};
+use rialto_harness::{installed, prints, python};
 
 use crate::site::ApiVenue;
 

@@ -2,8 +2,8 @@
 
 use std::cell::RefCell;
 
+use rialto_harness::{Scratch, eventually, wait_for};
 use rialto_reports::{Location, Reporter};
-use rialto_site::{Scratch, eventually, wait_for};
 use serde_json::{Value, json};
 
 use crate::market::paged;
@@ -161,7 +161,7 @@ fn who_has_no_database_says_that_earlier_days_are_missing() {
         let answer = site.reader.get(&format!("/v1/account/statement?date={date}"));
         assert_eq!(answer.problem(), (400, "INVALID_DATE"), "{date}");
     }
-    let now = rialto_site::http::now();
+    let now = rialto_harness::http::now();
     assert_eq!(site.reader.get(&format!("/v1/orders?startTime={now}")).status, 200);
 }
 

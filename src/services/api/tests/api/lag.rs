@@ -4,11 +4,11 @@ use std::io::Write as _;
 use std::net::TcpStream;
 
 use rialto_config::venue::Program;
+use rialto_harness::http::{Answer, Caller, now};
+use rialto_harness::websocket::{ending, hear, subscribed};
+use rialto_harness::{SMALL_MARKET, Venue, VenuePlan, connect, eventually};
 use rialto_protocol::types::{Conditions, Side};
 use rialto_protocol::wire::ouch::{Enter, Options};
-use rialto_site::http::{Answer, Caller, now};
-use rialto_site::websocket::{ending, hear, subscribed};
-use rialto_site::{SMALL_MARKET, Venue, VenuePlan, connect, eventually};
 use serde_json::json;
 
 use crate::trading::order;
@@ -39,7 +39,7 @@ fn begin(caller: &Caller, method: &str, path: &str, body: &str) -> TcpStream {
 
 #[test]
 fn a_server_that_is_behind_takes_a_cancel_and_shows_nothing() {
-    rialto_site::keep_users_deadlines();
+    rialto_harness::keep_users_deadlines();
     let venue = start(1, "");
     let caller = customer(&venue);
     assert_eq!(caller.send("POST", "/v1/order", &bid("bid")).status, 201);
@@ -66,16 +66,16 @@ fn a_server_that_is_behind_takes_a_cancel_and_shows_nothing() {
 fn with_the_deadlines_of_other_tests_a_pause_refuses_no_order() {
     let venue = start(1, "");
     let (caller, server) = (customer(&venue), venue.companion(1, Program::Api));
-    rialto_site::process::suspend(server);
+    rialto_harness::process::suspend(server);
     let sent = begin(&caller, "POST", "/v1/order", &bid("bid"));
     std::thread::sleep(2 * rialto_runtime::deadlines::READER_LAG.duration());
-    rialto_site::signal(server, "CONT");
+    rialto_harness::signal(server, "CONT");
     assert_eq!(Answer::read(&sent).unwrap().status, 201);
 }
 
 #[test]
 fn a_cancel_counts_although_its_sender_has_stopped_waiting() {
-    rialto_site::keep_users_deadlines();
+    rialto_harness::keep_users_deadlines();
     let venue = start(1, "");
     let (caller, path) = (customer(&venue), "/v1/order/client:bid");
     assert_eq!(caller.send("POST", "/v1/order", &bid("bid")).status, 201);
@@ -85,10 +85,10 @@ fn a_cancel_counts_although_its_sender_has_stopped_waiting() {
 
 #[test]
 fn an_order_is_canceled_before_the_server_has_read_it_back() {
-    rialto_site::keep_users_deadlines();
+    rialto_harness::keep_users_deadlines();
     let venue = start(1, "");
     let caller = customer(&venue);
-    rialto_site::process::suspend(venue.id(1));
+    rialto_harness::process::suspend(venue.id(1));
     let _entered = ["one", "other"].map(|id| begin(&caller, "POST", "/v1/order", &bid(id)));
     eventually("the log is stalled", || caller.get("/v1/account").status == 503);
     assert_eq!(caller.send("DELETE", "/v1/order/client:one", "").status, 504);
@@ -118,7 +118,7 @@ fn no_answer_and_no_snapshot_lacks_an_order_while_a_day_starts() {
     );
     // Another firm's orders fill the first command that carries.
     let mut other = venue.broker("BETA01");
-    let plain = rialto_site::order(Side::Buy, 1, "ACME", "24.00");
+    let plain = rialto_harness::order(Side::Buy, 1, "ACME", "24.00");
     let plain = Enter { time_in_force: Conditions::GOOD_TILL_CANCELED, ..plain };
     let lasting = Conditions { last_date: Conditions::NO_DATE, ..Conditions::NONE };
     for number in 1..=4_096 {

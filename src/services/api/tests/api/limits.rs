@@ -2,8 +2,8 @@
 
 use std::time::{Duration, Instant};
 
-use rialto_site::websocket::{ask, hear, open, try_open};
-use rialto_site::{Caller, eventually, wait_for};
+use rialto_harness::websocket::{ask, hear, open, try_open};
+use rialto_harness::{Caller, eventually, wait_for};
 use serde_json::json;
 
 use crate::site::ApiVenue;

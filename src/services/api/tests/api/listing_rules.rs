@@ -28,7 +28,7 @@ fn products_have_the_rules_that_orders_are_held_to_and_limits_follow_the_close()
     site.enter(&order("BUY", "200500"));
     // Limits belong to a date, and it is always a later one beyond the date line.
     site.next_day(|venue| venue.apply(&in_zone("Etc/GMT-14")));
-    rialto_site::eventually("the limits move", || prices() == ["140500", "200500", "260500"]);
+    rialto_harness::eventually("the limits move", || prices() == ["140500", "200500", "260500"]);
 }
 
 #[test]
@@ -47,7 +47,7 @@ fn a_product_shows_its_halts_and_actions_and_short_sales_have_their_limit() {
     }
     let product =
         || site.anybody().get("/v1/products?query=XX00ACME0103").json["products"][0].clone();
-    rialto_site::eventually("it is halted", || {
+    rialto_harness::eventually("it is halted", || {
         product()["haltCauses"] == json!(["INSTRUMENT", "MARKET"])
     });
     assert_eq!(product()["phaseReason"], "T1");

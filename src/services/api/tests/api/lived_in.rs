@@ -5,12 +5,12 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use rialto_config::venue::Program;
 use rialto_event_store::Reader;
+use rialto_harness::history::{self, Facts, Fill, Order, same_rows};
+use rialto_harness::{Caller, Random, eventually};
 use rialto_market_data::views::Resolution;
 use rialto_protocol::types::Price;
 use rialto_protocol::types::event::InstrumentDefined;
 use rialto_reports::{Location, Reports};
-use rialto_site::history::{self, Facts, Fill, Order, same_rows};
-use rialto_site::{Caller, Random, eventually};
 use rialto_text::decimal::trimmed;
 use serde_json::{Value as Json, json};
 

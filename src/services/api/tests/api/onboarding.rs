@@ -5,9 +5,9 @@ use std::fs;
 use std::process::Command;
 
 use rialto_config::venue::{Endpoint, Program};
+use rialto_harness::http::{Answer, Caller};
+use rialto_harness::{Scratch, VenuePlan, prints, wait_for};
 use rialto_reports::{Filter, Location, OpenKey, Reporter, Reports};
-use rialto_site::http::{Answer, Caller};
-use rialto_site::{Scratch, VenuePlan, prints, wait_for};
 use serde_json::{Value, json};
 
 use crate::documents::example;

@@ -3,7 +3,7 @@
 use std::{iter, thread};
 
 use rialto_config::venue::Endpoint;
-use rialto_site::{eventually, wait_for, websocket};
+use rialto_harness::{eventually, wait_for, websocket};
 use serde_json::{Value, json};
 
 use crate::site::{ApiVenue, plan};

@@ -6,8 +6,8 @@ use std::sync::Mutex;
 use std::thread;
 
 use rialto_config::venue::Endpoint;
-use rialto_site::http::Answer;
-use rialto_site::{SMALL_MARKET, VenuePlan, eventually, signal, wait_for};
+use rialto_harness::http::Answer;
+use rialto_harness::{SMALL_MARKET, VenuePlan, eventually, signal, wait_for};
 use serde_json::{Value, json};
 
 use crate::site::ApiVenue;
@@ -106,7 +106,7 @@ fn a_replace_that_the_engine_refuses_has_its_reason_and_leaves_the_order() {
 
 #[test]
 fn beside_a_node_that_stands_still_only_cancels_are_sent() {
-    rialto_site::keep_users_deadlines();
+    rialto_harness::keep_users_deadlines();
     let mut site = ApiVenue::new();
     let path = site.enter(&order("BUY", "10", "24.00"));
     site.venue.node(1).suspend();

@@ -7,7 +7,7 @@ use std::process::Stdio;
 use rialto::client::{FeedItem, FeedOrder, FeedSocket};
 use rialto::wire::itch::AddOrder;
 use rialto_config::venue::{Endpoint, Program};
-use rialto_site::{SOON, Venue, VenuePlan, eventually, installed, prints, succeeds};
+use rialto_harness::{SOON, Venue, VenuePlan, eventually, installed, prints, succeeds};
 use zerocopy::FromBytes as _;
 
 use crate::site::ApiVenue;
@@ -97,7 +97,7 @@ fn admit(venue: &Venue, host: u32) -> String {
     act("admit 1 --account 1017 --firm ALFA");
     act("deposit 1017 500000000 KRW --reference 77001");
     let said = act("key 1017");
-    let mut offer = rialto_site::rialto();
+    let mut offer = rialto_harness::rialto();
     offer.args(["client", "--connect", &venue.public(Endpoint::OrderEntry).to_string()]);
     succeeds(offer.args([
         "--user",
@@ -114,7 +114,7 @@ fn admit(venue: &Venue, host: u32) -> String {
 }
 
 fn a_customers_story(width: &str) {
-    let server = rialto_site::postgresql::Server::start();
+    let server = rialto_harness::postgresql::Server::start();
     server.create_database("people");
     let url = format!("postgres://reporter@{}/people", server.host_for_companions());
     let settings = "cluster.election_ms = 3000\nfeed.price_decimals = 0";
@@ -182,7 +182,7 @@ fn a_customers_orders_end_in_known_outcomes_through_a_failover_and_a_restart() {
                 await_trading(&venue, host);
             }
             [side, shares, price] => {
-                let mut beta = rialto_site::rialto();
+                let mut beta = rialto_harness::rialto();
                 beta.args(["client", "--connect", &venue.public(Endpoint::OrderEntry).to_string()]);
                 beta.args(["--user", "BETA01", "--secret", &venue.secret("BETA01")]);
                 succeeds(beta.arg(format!("{side} {shares} ACME {price}")));

@@ -5,7 +5,7 @@ use std::io::{BufRead as _, BufReader, Write as _};
 use std::process::Stdio;
 
 use rialto_config::venue::{Endpoint, Program};
-use rialto_site::{Backend, Venue, VenuePlan, eventually, installed, prints, wait_for};
+use rialto_harness::{Backend, Venue, VenuePlan, eventually, installed, prints, wait_for};
 
 use crate::venue::{at, await_trading};
 
@@ -43,12 +43,12 @@ fn desk(venue: &Venue, words: &str) -> String {
 
 #[test]
 fn over_https_a_customer_applies_reads_history_on_postgresql_and_is_suspended() {
-    let server = rialto_site::postgresql::Server::start();
+    let server = rialto_harness::postgresql::Server::start();
     let [people, reports] = ["people", "reports"].map(|name| {
         server.create_database(name);
         format!("postgres://reporter@{}/{name}", server.host_for_companions())
     });
-    let files = rialto_site::Scratch::on_disk();
+    let files = rialto_harness::Scratch::on_disk();
     let [certificate, private] = ["certificate.pem", "key.pem"].map(|name| {
         std::fs::copy(format!("{TESTS}/tls/{name}"), files.file(name)).unwrap();
         files.file(name)
@@ -80,8 +80,8 @@ fn a_customer_signs_in_through_a_proxy_and_sees_a_dpdk_port() {
 fn a_lone_node_counts_its_committed_frames_over_a_restart_and_no_login_as_an_order() {
     let mut venue = crate::venue::start(1, "");
     let stats = |venue: &Venue| {
-        let mut socket = rialto_site::websocket::subscribed(&at(venue, 1, None), "stats");
-        let mut next = || Some(rialto_site::websocket::hear(&mut socket));
+        let mut socket = rialto_harness::websocket::subscribed(&at(venue, 1, None), "stats");
+        let mut next = || Some(rialto_harness::websocket::hear(&mut socket));
         wait_for("a sample", || next().filter(|it| it["cluster"].is_object()))
     };
     let committed = |venue: &Venue| stats(venue)["cluster"]["nodes"][0]["committed"].as_u64();
@@ -100,7 +100,7 @@ mod long {
 
     #[test]
     fn a_sign_out_beside_a_stopped_node_ends_the_session_once_the_node_goes_on() {
-        rialto_site::keep_users_deadlines();
+        rialto_harness::keep_users_deadlines();
         access("stopped", &mut crate::venue::start(1, ""), 1, |venue, act| {
             match act {
                 "key" => return key(venue),
@@ -113,7 +113,7 @@ mod long {
 
     #[test]
     fn system_claims_nothing_without_a_quorum_and_signing_out_still_works() {
-        rialto_site::keep_users_deadlines();
+        rialto_harness::keep_users_deadlines();
         let mut venue = crate::venue::start(3, "cluster.election_ms = 3000");
         let last = venue.followers()[0];
         access("quorum", &mut venue, last, |venue, act| {

@@ -7,8 +7,8 @@ use std::net::{SocketAddr, TcpStream};
 use std::process::Command;
 
 use rialto_config::venue::Endpoint;
-use rialto_site::http::{Answer, now};
-use rialto_site::{Caller, Running, Scratch, Venue, eventually, installed, run};
+use rialto_harness::http::{Answer, now};
+use rialto_harness::{Caller, Running, Scratch, Venue, eventually, installed, run};
 
 use crate::page_access::{TESTS, key, play};
 use crate::sessions::link;

@@ -2,8 +2,8 @@
 
 use std::iter;
 
-use rialto_site::websocket::{ask, hear, subscribed};
-use rialto_site::{SMALL_MARKET, Scratch, prints, python};
+use rialto_harness::websocket::{ask, hear, subscribed};
+use rialto_harness::{SMALL_MARKET, Scratch, prints, python};
 use serde_json::json;
 
 use crate::documents::CLIENTS;

@@ -5,9 +5,9 @@ use std::fs;
 use std::process::Command;
 
 use rialto_config::venue::Program;
-use rialto_site::http::{Caller, now};
-use rialto_site::websocket::{ask, ending, hear, open, subscribed};
-use rialto_site::{VenuePlan, eventually, installed, run, signal, succeeds};
+use rialto_harness::http::{Caller, now};
+use rialto_harness::websocket::{ask, ending, hear, open, subscribed};
+use rialto_harness::{VenuePlan, eventually, installed, run, signal, succeeds};
 use serde_json::json;
 
 use crate::site::ApiVenue;

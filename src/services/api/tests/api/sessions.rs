@@ -1,6 +1,6 @@
 //! A browser's session ends when it signs out, and when it signs in again.
 
-use rialto_site::{Caller, eventually};
+use rialto_harness::{Caller, eventually};
 
 use crate::rights::browser;
 use crate::site::ApiVenue;
@@ -35,7 +35,7 @@ fn the_account_has_the_time_of_its_keys_last_sign_out() {
 
 #[test]
 fn a_browser_signs_out_while_the_node_is_stalled_or_no_server_answers() {
-    rialto_site::keep_users_deadlines();
+    rialto_harness::keep_users_deadlines();
     let mut site = ApiVenue::new();
     let stalled = browser(&site.trader);
     let offline = signed_out(&browser(&site.trader));

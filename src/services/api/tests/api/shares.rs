@@ -1,6 +1,6 @@
 //! One account cannot use up what all accounts of the server share.
 
-use rialto_site::{Caller, SMALL_MARKET};
+use rialto_harness::{Caller, SMALL_MARKET};
 use serde_json::json;
 
 use crate::site::{ApiVenue, plan};

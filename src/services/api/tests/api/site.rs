@@ -3,7 +3,7 @@
 use std::net::SocketAddr;
 
 use rialto_config::venue::{Endpoint, Program};
-use rialto_site::{
+use rialto_harness::{
     Broker, Caller, Running, Venue, VenuePlan, checkpoint_often, eventually, prints,
 };
 use serde_json::{Value, json};

@@ -1,7 +1,7 @@
 //! A statement is whole or refused, and its date is that of the lists.
 
+use rialto_harness::{Scratch, eventually};
 use rialto_protocol::types::{Date, Nanos};
-use rialto_site::{Scratch, eventually};
 use serde_json::Value;
 
 use crate::history::with_history;

@@ -1,8 +1,8 @@
 //! The messages of a WebSocket.
 
 use rialto_config::venue::Program;
-use rialto_site::process::memory;
-use rialto_site::websocket::{Socket, ask, ending, hear, open};
+use rialto_harness::process::memory;
+use rialto_harness::websocket::{Socket, ask, ending, hear, open};
 use serde_json::{Value, json};
 
 use crate::site::ApiVenue;

@@ -3,8 +3,8 @@
 use std::io::Write as _;
 
 use rialto_config::venue::Program;
-use rialto_site::websocket::{ask, ending, hear, open, subscribed, try_open};
-use rialto_site::{eventually, signal, wait_for};
+use rialto_harness::websocket::{ask, ending, hear, open, subscribed, try_open};
+use rialto_harness::{eventually, signal, wait_for};
 use serde_json::json;
 use tungstenite::protocol::CloseFrame;
 
@@ -33,7 +33,7 @@ fn a_close_frame_is_answered_and_bad_frames_and_the_shutdown_get_one() {
 
 #[test]
 fn while_the_log_is_stalled_streams_are_closed_and_refused() {
-    rialto_site::keep_users_deadlines();
+    rialto_harness::keep_users_deadlines();
     let mut site = ApiVenue::new();
     let mut socket = subscribed(&site.anybody(), "book");
     site.venue.node(1).suspend();

@@ -3,8 +3,8 @@
 use std::fs;
 
 use rialto_config::venue::Program;
-use rialto_site::signal;
-use rialto_site::websocket::{Socket, hear, subscribed};
+use rialto_harness::signal;
+use rialto_harness::websocket::{Socket, hear, subscribed};
 use serde_json::{Value, json};
 
 use crate::site::ApiVenue;

@@ -1,6 +1,6 @@
 //! An order's terms reach the engine and survive a replace, and its totals follow busts.
 
-use rialto_site::{Outcome as _, SMALL_MARKET, eventually};
+use rialto_harness::{Outcome as _, SMALL_MARKET, eventually};
 use serde_json::{Value, json};
 
 use crate::site::ApiVenue;

@@ -1,6 +1,6 @@
 //! Orders from a caller to the exchange and back.
 
-use rialto_site::{Backend, Caller, PLACEMENTS, VenuePlan};
+use rialto_harness::{Backend, Caller, PLACEMENTS, VenuePlan};
 use serde_json::{Value, json};
 
 use crate::site::{ApiVenue, plan};

@@ -3,9 +3,9 @@
 use std::io::ErrorKind;
 
 use rialto_config::venue::Endpoint;
-use rialto_site::http::{Answer, Caller, now, printed_key};
-use rialto_site::websocket::{ending, hear, subscribed};
-use rialto_site::{Venue, eventually, wait_for};
+use rialto_harness::http::{Answer, Caller, now, printed_key};
+use rialto_harness::websocket::{ending, hear, subscribed};
+use rialto_harness::{Venue, eventually, wait_for};
 use tungstenite::Error;
 
 use crate::rights::browser;
@@ -32,7 +32,7 @@ pub(crate) fn at(venue: &Venue, host: u32, key: Option<&(String, String)>) -> Ca
 #[track_caller]
 pub(crate) fn key_command(venue: &Venue, host: u32, words: &str) -> String {
     let words: Vec<_> = ["api", "key"].into_iter().chain(words.split(' ')).collect();
-    rialto_site::prints(&mut venue.command(host, &words))
+    rialto_harness::prints(&mut venue.command(host, &words))
 }
 
 /// A new key that may trade for account 1001, once every host's server knows it.
@@ -146,13 +146,13 @@ fn after_the_loss_of_the_leaders_host_keys_and_orders_stay_and_no_signature_coun
 /// The answer to a `DELETE` of `path` by the server of a leader that hangs. It is `usual` before
 /// and afterwards.
 fn while_the_leader_hangs(is_night: bool, path: &str, usual: u16) -> Answer {
-    rialto_site::keep_users_deadlines();
+    rialto_harness::keep_users_deadlines();
     let venue = start(3, "cluster.election_ms = 3000");
     let key = make_key(&venue, 1, "");
     let leader = venue.leader();
     let caller = at(&venue, leader, Some(&key));
     if is_night {
-        rialto_site::succeeds(&mut venue.command(leader, &["market", "day-end"]));
+        rialto_harness::succeeds(&mut venue.command(leader, &["market", "day-end"]));
         eventually("the day has ended", || caller.get("/v1/status").json["trading"] == false);
     }
     let delete = || caller.send("DELETE", path, "");
@@ -188,7 +188,8 @@ fn sessions_sign_outs_and_used_links_outlive_the_leader() {
     let mut venue = start(3, "cluster.election_ms = 3000");
     let (key, host) = (make_key(&venue, 1, ""), venue.followers()[0]);
     let [staying, leaving] = [(); 2].map(|()| browser(&at(&venue, host, Some(&key))));
-    let link = rialto_site::prints(&mut venue.command(host, &["api", "link", "--account", "1001"]));
+    let link =
+        rialto_harness::prints(&mut venue.command(host, &["api", "link", "--account", "1001"]));
     let (link, anybody) = (link[link.find("/sign-in").unwrap()..].trim(), at(&venue, host, None));
     let scanner =
         Caller { headers: vec![("Accept", "text/html".to_owned())], ..at(&venue, host, None) };

@@ -9,8 +9,8 @@ use std::thread;
 
 use rialto_config::venue::Endpoint;
 use rialto_control_plane::registry::{Expect, Grant, Table, Write, Writer};
-use rialto_site::http::printed_key;
-use rialto_site::{Caller, Running, Venue, eventually};
+use rialto_harness::http::printed_key;
+use rialto_harness::{Caller, Running, Venue, eventually};
 use serde_json::{Value, json};
 
 use crate::site::ApiVenue;
@@ -83,7 +83,7 @@ fn a_key_is_made_listed_renewed_and_blocked_and_its_secret_is_in_no_file() {
     }
     let ended = at(&venue, 1, Some(&old)).get("/v1/account");
     assert!(ended.json["message"].as_str().unwrap().contains("revoked or suspended"));
-    let mut grep = rialto_site::installed("grep", "grep");
+    let mut grep = rialto_harness::installed("grep", "grep");
     grep.args(["--recursive", "--devices=skip", "--quiet", "--fixed-strings", "--file=-"]);
     let mut grep =
         grep.arg(venue.directory(1)).stdin(std::process::Stdio::piped()).spawn().unwrap();

@@ -1,7 +1,7 @@
 //! The views for other engines, on the archive of a venue that trades. `../analytics` has the test.
 
 mod long {
-    use rialto_site::{Scratch, installed, must_say, python, rialto, succeeds};
+    use rialto_harness::{Scratch, installed, must_say, python, rialto, succeeds};
 
     const PACKAGE: &str = env!("CARGO_MANIFEST_DIR");
 

@@ -6,7 +6,7 @@ use std::path::Path;
 use rialto::event_store::{FrameStream, Frames as _, Reader};
 use rialto::types::{Line, Position};
 use rialto_day_archive::{LogPart, Manifest, verify};
-use rialto_site::history::{day_end, ended_day, eventful_day, open_day};
+use rialto_harness::history::{day_end, ended_day, eventful_day, open_day};
 use zerocopy::IntoBytes as _;
 
 use crate::Archives as _;
@@ -65,8 +65,8 @@ fn from_version_5_on_a_day_has_the_same_frames_in_columns() {
     exchange.start_day();
     // More than a block.
     for number in 1..36_000 {
-        exchange.buy(rialto_site::history::ALFA, number, "1 BOLT 1000");
-        exchange.cancel(rialto_site::history::ALFA, number);
+        exchange.buy(rialto_harness::history::ALFA, number, "1 BOLT 1000");
+        exchange.cancel(rialto_harness::history::ALFA, number);
     }
     exchange.end_day();
     scratch.eod(rialto_day_archive::Cut::USUAL).unwrap();

@@ -5,8 +5,8 @@ use std::os::unix::fs::FileExt as _;
 use std::path::{Path, PathBuf};
 
 use rialto_day_archive::{ArchiveError, Cut, verify};
-use rialto_site::Scratch;
-use rialto_site::history::ended_day;
+use rialto_harness::Scratch;
+use rialto_harness::history::ended_day;
 
 use crate::Archives as _;
 use crate::names_in;

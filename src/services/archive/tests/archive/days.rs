@@ -6,8 +6,8 @@ use rialto::types::Position;
 use rialto_day_archive::eod::{PART_EVENTS, archive_next};
 use rialto_day_archive::rows::{CashMovementRow, ExecutionRow, OrderRow, TradeRow};
 use rialto_day_archive::{ArchiveError, Cut, Manifest, verify};
-use rialto_site::Scratch;
-use rialto_site::history::{
+use rialto_harness::Scratch;
+use rialto_harness::history::{
     ALFA, Exchange, day_end, ended_day, eventful_day, new_exchange, open_day,
 };
 
@@ -248,7 +248,7 @@ fn a_restart_keeps_the_finished_parts_of_an_open_day_unless_one_is_missing() {
     for restart in 0..4 {
         for number in numbers.by_ref().take(2_000) {
             exchange.buy(ALFA, number, "1 BOLT 1000");
-            exchange.sell(rialto_site::history::BETA, number, "1 BOLT 1000");
+            exchange.sell(rialto_harness::history::BETA, number, "1 BOLT 1000");
         }
         if restart == 1 {
             std::fs::remove_file(live.join(".open/trades-0000.parquet")).unwrap();

@@ -5,8 +5,8 @@ use std::process::Command;
 
 use rialto_day_archive::Cut;
 use rialto_day_archive::rows::TradeRow;
-use rialto_site::exit_of;
-use rialto_site::history::ended_day;
+use rialto_harness::exit_of;
+use rialto_harness::history::ended_day;
 
 use crate::Archives as _;
 use crate::rows_of;
@@ -42,10 +42,10 @@ fn a_view_shows_the_session_after_a_missing_day() {
                    duckdb.execute(f\"CREATE MACRO archive_root() AS '{sys.argv[1]}'\")\n\
                    duckdb.execute(open(sys.argv[2]).read())\n\
                    print(duckdb.sql('SELECT session, problem FROM missing_days').fetchall())";
-    let scratch = rialto_site::Scratch::in_memory();
+    let scratch = rialto_harness::Scratch::in_memory();
     let archive = scratch.join("archive");
     let released = format!("{PACKAGE}/../../../tests/released/format-5/archive");
-    rialto_site::succeeds(Command::new("cp").args(["-r", &released]).arg(&archive));
+    rialto_harness::succeeds(Command::new("cp").args(["-r", &released]).arg(&archive));
     let missing = || {
         let mut python = Command::new(PYTHON);
         python.args(["-c", program]).arg(&archive).arg(format!("{PACKAGE}/views/duckdb.sql"));

@@ -10,8 +10,8 @@ use rialto_day_archive::rows::{
     BalanceRow, CashMovementRow, OrderConditionsRow, PayoutRow, PositionMovementRow, TradeRow,
 };
 use rialto_day_archive::{Cut, verify};
-use rialto_site::history::{Facts, Fill, Order, live, new_exchange, same_rows};
-use rialto_site::{Random, succeeds};
+use rialto_harness::history::{Facts, Fill, Order, live, new_exchange, same_rows};
+use rialto_harness::{Random, succeeds};
 use serde_json::json;
 
 use crate::Archives as _;

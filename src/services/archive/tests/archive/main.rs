@@ -19,7 +19,7 @@ use std::path::{Path, PathBuf};
 use rialto_day_archive::eod::{Outcome, archive};
 use rialto_day_archive::table::Row;
 use rialto_day_archive::{ArchiveError, Cut, Manifest, read_rows};
-use rialto_site::{Scratch, eventually as until};
+use rialto_harness::{Scratch, eventually as until};
 
 /// Small enough for several row groups and files of a short day.
 const SMALL: Cut = Cut { group_rows: 7, file_groups: 3 };

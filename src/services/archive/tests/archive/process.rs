@@ -6,8 +6,8 @@ use std::thread;
 use std::time::Duration;
 
 use rialto_day_archive::verify;
-use rialto_site::history::{ended_day, open_day};
-use rialto_site::{Scratch, exit_of, must_end};
+use rialto_harness::history::{ended_day, open_day};
+use rialto_harness::{Scratch, exit_of, must_end};
 
 use crate::Archives as _;
 use crate::until;

@@ -12,8 +12,8 @@ use rialto_day_archive::rows::{
     TradeRow,
 };
 use rialto_day_archive::table::{Row, Text, Values};
-use rialto_site::Scratch;
-use rialto_site::history::{
+use rialto_harness::Scratch;
+use rialto_harness::history::{
     ALFA, Exchange, REFUSED_REQUEST, SLOW, day_of_busts, day_of_order_types, ended_day,
     new_exchange,
 };

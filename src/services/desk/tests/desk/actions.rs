@@ -3,8 +3,8 @@
 use std::fs;
 
 use rialto::types::{AccountId, AccountStatus};
+use rialto_harness::{eventually, wait_for};
 use rialto_reports::Question;
-use rialto_site::{eventually, wait_for};
 use serde_json::json;
 
 use crate::site::StaffedVenue;

@@ -2,7 +2,7 @@
 
 use rialto_config::venue::Endpoint;
 use rialto_control_plane::registry::api_keys;
-use rialto_site::Caller;
+use rialto_harness::Caller;
 use rusqlite::Connection;
 
 use crate::people::{applications, apply};
@@ -62,9 +62,9 @@ fn programs_with_the_databases_open_do_not_block_the_kill_switch() {
     let writer = holding(&applications(&site), "BEGIN IMMEDIATE");
     std::thread::scope(|scope| {
         let mut suspension = site.command("Ann", &["suspend", "1017", "--reason", "a test"]);
-        let suspension = scope.spawn(move || rialto_site::succeeds(&mut suspension));
+        let suspension = scope.spawn(move || rialto_harness::succeeds(&mut suspension));
         let keys = || api_keys::of_account(&site.registry(1), 1017).unwrap();
-        rialto_site::eventually("the key is suspended", || keys()[0].value.suspended);
+        rialto_harness::eventually("the key is suspended", || keys()[0].value.suspended);
         site.done("Bob", &["stop-firm", "BETA"]);
         assert!(!suspension.is_finished());
         drop(writer);

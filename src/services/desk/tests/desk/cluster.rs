@@ -4,7 +4,7 @@ use std::fs;
 
 use rialto_admin::market::Outcome;
 use rialto_config::venue::Program;
-use rialto_site::{eventually, signal};
+use rialto_harness::{eventually, signal};
 use serde_json::{Value, json};
 
 use crate::notes::{announce, command_of};

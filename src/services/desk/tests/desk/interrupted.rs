@@ -9,8 +9,8 @@ use rialto::types::command::AccountUpdate;
 use rialto::types::{AccountId, AccountStatus, Suspension};
 use rialto_config::venue::Program;
 use rialto_event_store::{LogTail, TailState};
+use rialto_harness::{eventually, keep_users_deadlines, must_say, process, signal};
 use rialto_reports::Question;
-use rialto_site::{eventually, keep_users_deadlines, must_say, process, signal};
 use serde_json::{Value, json};
 
 use crate::notes::{self, announce, command_of};

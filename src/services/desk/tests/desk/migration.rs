@@ -4,8 +4,8 @@ use std::fs::{self, Permissions};
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::Path;
 
+use rialto_harness::must_say;
 use rialto_protocol::types::AccountId;
-use rialto_site::must_say;
 use rusqlite::Connection;
 
 use crate::audit::rows;

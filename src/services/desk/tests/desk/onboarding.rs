@@ -4,10 +4,10 @@ use std::fs;
 
 use rialto_control_plane::registry::{Registry, Table, api_keys};
 use rialto_event_store::Reader;
+use rialto_harness::postgresql::Server;
+use rialto_harness::{eventually, must_say};
 use rialto_protocol::types::Line;
 use rialto_reports::{OpenKey, People};
-use rialto_site::postgresql::Server;
-use rialto_site::{eventually, must_say};
 use serde_json::Value;
 
 use crate::people::apply;

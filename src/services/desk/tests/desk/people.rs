@@ -2,8 +2,8 @@
 
 use rialto::types::Nanos;
 use rialto_control_plane::registry::{Table, api_keys};
+use rialto_harness::wait_for;
 use rialto_reports::People;
-use rialto_site::wait_for;
 use rusqlite::Connection;
 use serde_json::{Map, json};
 

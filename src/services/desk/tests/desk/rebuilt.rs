@@ -5,8 +5,8 @@ use std::fs;
 use rialto_config::venue::Program;
 use rialto_control_plane::registry::{Expect, RegistryError, Table, Write};
 use rialto_event_store::Reader;
+use rialto_harness::{eventually, order, prints, succeeds};
 use rialto_protocol::types::{Side, TRANSFERS_BLOCKED};
-use rialto_site::{eventually, order, prints, succeeds};
 use serde_json::json;
 
 use crate::notes;
@@ -102,12 +102,12 @@ fn an_action_whose_end_is_in_a_missing_day_is_neither_approved_nor_executed_agai
     let config = site.venue.config(1);
     let venue = config.venue().unwrap();
     let desk = site.venue.companion(1, Program::Desk);
-    rialto_site::process::suspend(desk);
+    rialto_harness::process::suspend(desk);
     add(&site, &withdrawn, 1, "approved");
     site.venue.operate(&["day-end"]);
     site.venue.operate(&["day-start"]);
     add(&site, &withdrawn, 2, "failed");
-    rialto_site::signal(desk, "CONT");
+    rialto_harness::signal(desk, "CONT");
     site.ends(ann, &withdrawn, "failed");
     site.say(bob, &["decline", &declined]).unwrap();
     let is_closed =

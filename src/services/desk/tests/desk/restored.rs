@@ -1,7 +1,7 @@
 //! Actions that a restore or the end of a session has made void. A separate desk marked those that
 //! a restore may have lost as `in doubt`, and the migration keeps these rows.
 
-use rialto_site::{must_say, prints};
+use rialto_harness::{must_say, prints};
 use serde_json::json;
 
 use crate::actions::trade;

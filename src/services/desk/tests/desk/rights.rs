@@ -3,8 +3,8 @@
 use std::fs;
 
 use rialto_control_plane::registry::{Expect, Table, Write, api_keys};
+use rialto_harness::{eventually, must_say, prints};
 use rialto_reports::OpenKey;
-use rialto_site::{eventually, must_say, prints};
 use serde_json::json;
 
 use crate::people::{apply, people};

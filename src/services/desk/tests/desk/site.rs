@@ -12,10 +12,10 @@ use rialto_config::secrets::load_cluster_key;
 use rialto_config::venue::{Endpoint, Program};
 use rialto_control_plane::registry::{Grant, Registry, Role, Writer};
 use rialto_event_store::Reader;
+use rialto_harness::{SOON, Venue, VenuePlan, must_say, wait_for};
 use rialto_protocol::types::event::Event;
 use rialto_protocol::types::{Line, PortName, SessionId};
 use rialto_reports::{Filter, Location, Question, Reporter, Reports};
-use rialto_site::{SOON, Venue, VenuePlan, must_say, wait_for};
 use serde_json::Value;
 
 /// The first staff of a venue, who have all scopes.

@@ -8,8 +8,8 @@ use crate::Broker;
 use crate::site::FixVenue;
 use rialto::agent::real_time;
 use rialto::types::Nanos;
-use rialto_site::eventually;
-use rialto_site::fix::{now, time};
+use rialto_harness::eventually;
+use rialto_harness::fix::{now, time};
 
 #[test]
 fn wrong_messages_are_answered_or_ignored_as_fix_says() {

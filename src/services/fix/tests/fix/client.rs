@@ -6,7 +6,7 @@ use std::net::SocketAddr;
 use std::path::Path;
 use std::process::{Child, ChildStdin, ChildStdout, Command, Stdio};
 
-use rialto_site::python;
+use rialto_harness::python;
 
 use crate::dictionary::OURS;
 use crate::site::FixVenue;

@@ -3,7 +3,7 @@
 use std::collections::HashMap;
 
 use rialto::counters::logged_errors;
-use rialto_site::eventually;
+use rialto_harness::eventually;
 use serde_json::Value;
 
 use crate::Broker;

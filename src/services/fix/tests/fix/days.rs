@@ -3,9 +3,9 @@
 use std::fs;
 
 use rialto_config::venue::Program;
-use rialto_site::eventually;
-use rialto_site::fix::{buy, cancel, replace};
-use rialto_site::process::suspend;
+use rialto_harness::eventually;
+use rialto_harness::fix::{buy, cancel, replace};
+use rialto_harness::process::suspend;
 
 use crate::Broker;
 use crate::client::{Client, value};

@@ -6,7 +6,7 @@ use std::sync::LazyLock;
 use ironfix_core::FieldRef;
 use ironfix_core::message::{MsgType, RawMessage};
 use ironfix_dictionary::{Dictionary, SessionDictionary, Validator};
-use rialto_site::fix::{Check, Message};
+use rialto_harness::fix::{Check, Message};
 
 pub(crate) const STANDARD: &str =
     concat!(env!("CARGO_MANIFEST_DIR"), "/../../../.python/share/quickfix");

@@ -3,7 +3,7 @@
 
 use std::process::Command;
 
-use rialto_site::{prints, python};
+use rialto_harness::{prints, python};
 
 use crate::dictionary::OURS;
 use crate::site::FixVenue;

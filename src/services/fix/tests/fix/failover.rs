@@ -6,8 +6,8 @@ use std::net::{TcpListener, TcpStream};
 use std::time::Instant;
 
 use rialto_config::venue::Endpoint;
-use rialto_site::fix::buy;
-use rialto_site::{Venue, eventually, must_say, wait_for};
+use rialto_harness::fix::buy;
+use rialto_harness::{Venue, eventually, must_say, wait_for};
 
 use crate::client::{Client, value};
 use crate::log::facts;

@@ -1,7 +1,7 @@
 //! FIX 4.2. The broker checks each message against the dictionaries of that version.
 
-use rialto_site::eventually;
-use rialto_site::fix::{Message, buy, cancel, replace, status};
+use rialto_harness::eventually;
+use rialto_harness::fix::{Message, buy, cancel, replace, status};
 
 use crate::Broker;
 use crate::site::{FixVenue, SESSIONS, in_venue};

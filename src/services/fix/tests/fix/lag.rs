@@ -1,17 +1,17 @@
 //! A gateway that is behind its log, and the work that it leaves out so as not to be.
 
 use rialto_config::venue::{Endpoint, Program};
+use rialto_harness::fix::{buy, cancel, status};
+use rialto_harness::{SMALL_MARKET, Venue, VenuePlan, eventually, immediate, order, process};
 use rialto_protocol::types::{ClientOrderId, Side};
 use rialto_protocol::wire::ouch::{Enter, Options};
-use rialto_site::fix::{buy, cancel, status};
-use rialto_site::{SMALL_MARKET, Venue, VenuePlan, eventually, immediate, order, process};
 
 use crate::Broker;
 use crate::venue::{Dealer, plan};
 
 #[test]
 fn a_gateway_that_is_behind_forwards_cancels_and_reductions_and_refuses_the_rest() {
-    rialto_site::keep_users_deadlines();
+    rialto_harness::keep_users_deadlines();
     let venue = Venue::start(&plan(1));
     let mut dealer = Dealer::new(&venue);
     dealer.enter(&buy("bid", 100, "24.00"));
@@ -43,7 +43,7 @@ fn a_gateway_that_is_behind_forwards_cancels_and_reductions_and_refuses_the_rest
 #[test]
 fn cancels_count_although_their_sender_has_closed_the_connection() {
     const QUOTES: u64 = 300;
-    rialto_site::keep_users_deadlines();
+    rialto_harness::keep_users_deadlines();
     let market = SMALL_MARKET.replace("disconnect = \"cancel\"", "disconnect = \"keep\"");
     let venue = Venue::start(&plan(1).market(market));
     let mut dealer = Dealer::new(&venue);
@@ -134,7 +134,7 @@ fn drop_copies_whose_ports_are_defined_during_the_day_get_all_of_it() {
     other.sells(10, "ACME", "24.00");
     while own.hears_bytes()[0] != b'E' {}
     let [mut copies, _others] = ["ALFA", "BETA"].map(|port| {
-        let secret = rialto_site::secret(secrets.as_ref(), port).unwrap();
+        let secret = rialto_harness::secret(secrets.as_ref(), port).unwrap();
         Broker::log_on_soon(venue.public(Endpoint::Fix), "FIX.4.4", port, &secret)
     });
     other.sells(20, "ACME", "24.00");
@@ -185,7 +185,7 @@ mod long {
 
     #[test]
     fn a_restarted_gateway_cancels_orders_that_it_has_yet_to_read() {
-        rialto_site::keep_users_deadlines();
+        rialto_harness::keep_users_deadlines();
         let market = SMALL_MARKET.replace("disconnect = \"cancel\"", "disconnect = \"keep\"");
         let venue = Venue::start(&plan(1).market(market));
         let mut dealer = Dealer::new(&venue);
@@ -212,7 +212,7 @@ mod long {
 
     #[test]
     fn a_restarted_gateway_begins_a_mass_cancel_while_it_reads_and_says_what_it_refuses() {
-        rialto_site::keep_users_deadlines();
+        rialto_harness::keep_users_deadlines();
         let market = SMALL_MARKET.replace("disconnect = \"cancel\"", "disconnect = \"keep\"");
         let venue = Venue::start(&plan(1).market(market));
         let mut dealer = Dealer::new(&venue);

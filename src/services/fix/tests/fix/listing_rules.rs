@@ -1,6 +1,6 @@
 //! An instrument with listing rules and a name in Hangul is added to a running market.
 
-use rialto_site::eventually;
+use rialto_harness::eventually;
 
 use crate::Broker;
 use crate::site::FixVenue;
@@ -46,7 +46,7 @@ fn the_security_list_has_ticks_limits_lots_and_the_name_in_both_versions() {
     assert!(earlier.starts_with(start) && earlier.ends_with(end), "{earlier}");
 
     for (price, why) in [("200100", "tick size"), ("259500", "daily limit")] {
-        let now = rialto_site::fix::now();
+        let now = rialto_harness::fix::now();
         let terms =
             [(11, price), (55, "990010"), (60, &now), (54, "1"), (38, "1"), (40, "2"), (44, price)];
         broker.send("D", &terms);

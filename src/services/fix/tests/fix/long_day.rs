@@ -1,10 +1,10 @@
 //! Orders that have long left the gateway's memory.
 
 use rialto_config::venue::Program;
+use rialto_harness::fix::{buy, cancel, status};
+use rialto_harness::{Venue, VenuePlan, eventually, immediate, order, wait_for};
 use rialto_protocol::types::{ClientOrderId, Side};
 use rialto_protocol::wire::ouch::{Enter, Options};
-use rialto_site::fix::{buy, cancel, status};
-use rialto_site::{Venue, VenuePlan, eventually, immediate, order, wait_for};
 
 use crate::venue::{Dealer, await_mark, keeping_market};
 

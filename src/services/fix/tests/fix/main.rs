@@ -34,4 +34,4 @@ mod terms;
 mod trading;
 mod venue;
 
-type Broker = rialto_site::fix::Session<dictionary::Dictionaries>;
+type Broker = rialto_harness::fix::Session<dictionary::Dictionaries>;

@@ -1,6 +1,6 @@
 //! Market data, instruments and phases over FIX.
 
-use rialto_site::fix::{Message, buy, now};
+use rialto_harness::fix::{Message, buy, now};
 
 use crate::Broker;
 use crate::site::FixVenue;
@@ -187,7 +187,7 @@ fn subscriptions_end_when_their_instrument_gives_up_its_symbol() {
     phases.ask("e 324=phase 55=ACME 263=1");
     site.venue.operate(&["day-end"]);
     let symbol = "\nsymbol = \"NEWCO\"";
-    let market = rialto_site::SMALL_MARKET.replace("ACME", "NEWCO");
+    let market = rialto_harness::SMALL_MARKET.replace("ACME", "NEWCO");
     let renamed = market.replacen(symbol, &format!("\nrenamed_from = \"ACME\"{symbol}"), 1);
     site.venue.apply(&renamed);
     site.venue.operate(&["day-start"]);

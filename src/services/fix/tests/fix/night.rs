@@ -3,8 +3,10 @@
 use rialto::types::{Conditions, SessionId, Side};
 use rialto::wire::ouch::Enter;
 use rialto_config::venue::{Endpoint, Program};
-use rialto_site::fix::{buy, replace};
-use rialto_site::{Broker, Venue, VenuePlan, credentials, eventually, order, succeeds, wait_for};
+use rialto_harness::fix::{buy, replace};
+use rialto_harness::{
+    Broker, Venue, VenuePlan, credentials, eventually, order, succeeds, wait_for,
+};
 
 use crate::venue::Dealer;
 

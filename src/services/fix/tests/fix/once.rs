@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use rialto_site::fix::{Message, now};
+use rialto_harness::fix::{Message, now};
 
 use crate::Broker;
 use crate::log::facts;

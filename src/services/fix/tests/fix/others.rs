@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use rialto_site::installed;
+use rialto_harness::installed;
 
 use crate::client::{Client, value};
 use crate::dictionary::{OURS, STANDARD};

@@ -1,7 +1,7 @@
 //! The engine decides requests that follow each other without a wait, and each gets one answer.
 
-use rialto_site::eventually;
-use rialto_site::fix::{Message, buy, cancel, replace, status};
+use rialto_harness::eventually;
+use rialto_harness::fix::{Message, buy, cancel, replace, status};
 
 use crate::log::facts;
 use crate::site::FixVenue;
@@ -131,7 +131,7 @@ fn a_rejected_request_stays_rejected_when_it_is_resent_after_a_restart() {
 
 #[test]
 fn while_the_log_stands_still_cancels_are_forwarded_and_orders_rejected() {
-    rialto_site::keep_users_deadlines();
+    rialto_harness::keep_users_deadlines();
     let mut site = FixVenue::beside_cluster(2);
     let mut broker = site.alfa();
     assert_eq!(broker.ask(buy("rests", 1, "24")).get(39), "0");

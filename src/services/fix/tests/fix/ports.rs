@@ -1,8 +1,8 @@
 //! A port that is used over FIX and OUCH: who has it, and which orders outlive their broker.
 
 use rialto_config::venue::Program;
-use rialto_site::fix::{buy, cancel, status};
-use rialto_site::{SMALL_MARKET, Venue, VenuePlan, eventually};
+use rialto_harness::fix::{buy, cancel, status};
+use rialto_harness::{SMALL_MARKET, Venue, VenuePlan, eventually};
 
 use crate::failover::hand_over;
 use crate::takeover::sell;

@@ -5,8 +5,8 @@ use std::fs;
 use std::path::Path;
 use std::process::Command;
 
+use rialto_harness::{Venue, eventually, succeeds};
 use rialto_runtime::sys::page_cache::simulate_new_mount;
-use rialto_site::{Venue, eventually, succeeds};
 
 use crate::Broker;
 use crate::site::{FixVenue, SESSIONS, session};
@@ -243,7 +243,7 @@ fn lost_reports_are_marked_after(lose_cache: impl FnOnce(&Path)) {
 
 mod long {
     use rialto::types::Side;
-    use rialto_site::{VenuePlan, immediate, order, segment_reached, signal};
+    use rialto_harness::{VenuePlan, immediate, order, segment_reached, signal};
 
     use super::*;
 
@@ -293,7 +293,7 @@ mod long {
 
     #[test]
     fn brokers_are_logged_out_while_the_log_stands_still() {
-        rialto_site::keep_users_deadlines();
+        rialto_harness::keep_users_deadlines();
         let mut site = FixVenue::separate();
         let mut broker = site.alfa();
         site.venue.stop(1);

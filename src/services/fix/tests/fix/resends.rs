@@ -2,8 +2,8 @@
 
 use std::fs;
 
-use rialto_site::fix::{buy, cancel, replace, status};
-use rialto_site::wait_for;
+use rialto_harness::fix::{buy, cancel, replace, status};
+use rialto_harness::wait_for;
 
 use crate::Broker;
 use crate::site::FixVenue;

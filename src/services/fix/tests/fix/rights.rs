@@ -2,7 +2,7 @@
 
 use std::fs;
 
-use rialto_site::{eventually, fails, must_say, prints};
+use rialto_harness::{eventually, fails, must_say, prints};
 
 use crate::Broker;
 use crate::site::{FixVenue, SESSIONS, session};
@@ -11,7 +11,7 @@ use crate::site::{FixVenue, SESSIONS, session};
 fn is_answered(site: &FixVenue, comp_id: &str, password: &str) -> bool {
     let mut broker = Broker::connect(site.address, "FIX.4.4", comp_id);
     let fields = [(98, "0"), (108, "30"), (141, "Y"), (554, password)];
-    broker.try_send(broker.write("A", 1, &rialto_site::fix::now(), &fields).as_bytes());
+    broker.try_send(broker.write("A", 1, &rialto_harness::fix::now(), &fields).as_bytes());
     broker.hear().is_some()
 }
 
@@ -19,7 +19,7 @@ fn is_answered(site: &FixVenue, comp_id: &str, password: &str) -> bool {
 fn replace_secret(site: &FixVenue, port: &str) -> String {
     let file = site.venue.path(&format!("new-{port}"));
     site.venue.operate(&["secret", port, "--new-secrets", &file]);
-    rialto_site::secret(file.as_ref(), port).unwrap()
+    rialto_harness::secret(file.as_ref(), port).unwrap()
 }
 
 #[test]

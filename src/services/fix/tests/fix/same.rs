@@ -6,8 +6,8 @@ use std::iter::repeat_with;
 use rialto::types::{Conditions, Price, Quantity, Side, UserRefNum};
 use rialto::wire::ouch::{Options, Outbound, Replace, first_reference};
 use rialto_config::venue::{Endpoint, Program};
-use rialto_site::fix::{buy, cancel, replace};
-use rialto_site::{Broker as Ouch, Caller, Venue, VenuePlan, immediate, order, price, wait_for};
+use rialto_harness::fix::{buy, cancel, replace};
+use rialto_harness::{Broker as Ouch, Caller, Venue, VenuePlan, immediate, order, price, wait_for};
 use serde_json::json;
 
 use crate::Broker;
@@ -181,7 +181,7 @@ fn sell(seller: &mut Ouch, shares: u32, at: &str) -> Vec<String> {
 
 fn venue_for(name: &str) -> Venue {
     let plan = VenuePlan::new(1)
-        .market(rialto_site::SMALL_MARKET.replace("ACME = 10000", "ACME = 900000"));
+        .market(rialto_harness::SMALL_MARKET.replace("ACME = 10000", "ACME = 900000"));
     Venue::start(&match name {
         "OUCH" => plan.only(&[]),
         "REST" => plan.only(&[Program::Api]).settings("api.rate = 0"),
@@ -296,11 +296,11 @@ fn a_triggered_stop_market_order_stays_one_and_its_end_in_the_night_is_told() {
     ]);
     assert_eq!(seen, json!(["STOP", null, true, "50"]), "{smaller}");
 
-    let mut orders = rialto_site::websocket::subscribed(&caller, "orders");
+    let mut orders = rialto_harness::websocket::subscribed(&caller, "orders");
     venue.operate(&["split", "ACME", "2:1", "--date", "2020-01-02", "--late"]);
     venue.next_day();
     loop {
-        let message = rialto_site::websocket::hear(&mut orders);
+        let message = rialto_harness::websocket::hear(&mut orders);
         let mut rows = message["orders"].as_array().into_iter().flatten();
         if rows.any(|it| it["orderId"] == smaller["orderId"] && it["status"] == "CANCELED") {
             break;

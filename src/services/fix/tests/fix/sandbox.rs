@@ -2,8 +2,8 @@
 
 use std::net::{Ipv4Addr, SocketAddr};
 
-use rialto_site::fix::{Message, now};
-use rialto_site::{Port, Running, Scratch, eventually, rialto, run, secret, succeeds, wait_for};
+use rialto_harness::fix::{Message, now};
+use rialto_harness::{Port, Running, Scratch, eventually, rialto, run, secret, succeeds, wait_for};
 
 use crate::Broker;
 

@@ -3,7 +3,7 @@
 use std::fs;
 use std::sync::Arc;
 
-use rialto_site::connect;
+use rialto_harness::connect;
 use tokio_rustls::rustls::pki_types::pem::PemObject as _;
 use tokio_rustls::rustls::pki_types::{CertificateDer, ServerName};
 use tokio_rustls::rustls::{ClientConfig, ClientConnection, RootCertStore, StreamOwned};

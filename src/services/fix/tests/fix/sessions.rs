@@ -3,8 +3,8 @@
 use std::io::Write as _;
 use std::{fs, thread};
 
-use rialto_site::fix::now;
-use rialto_site::{connect, eventually};
+use rialto_harness::fix::now;
+use rialto_harness::{connect, eventually};
 
 use crate::Broker;
 use crate::site::FixVenue;

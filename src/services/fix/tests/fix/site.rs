@@ -8,7 +8,7 @@ use std::process::Command;
 
 use rialto::counters::CounterReader;
 use rialto_config::venue::{Endpoint, Program};
-use rialto_site::{Running, SMALL_MARKET, Venue, VenuePlan, connect, eventually, signal};
+use rialto_harness::{Running, SMALL_MARKET, Venue, VenuePlan, connect, eventually, signal};
 
 use crate::Broker;
 

@@ -4,9 +4,9 @@ use std::fs;
 use std::process::Command;
 
 use rialto_config::venue::{Endpoint, Program};
+use rialto_harness::fix::{buy, cancel, status};
+use rialto_harness::{Backend, Running, SMALL_MARKET, Venue, eventually, signal, succeeds};
 use rialto_runtime::sys::page_cache::simulate_new_mount;
-use rialto_site::fix::{buy, cancel, status};
-use rialto_site::{Backend, Running, SMALL_MARKET, Venue, eventually, signal, succeeds};
 
 use crate::venue::{Dealer, await_mark, keeping_market, plan};
 
@@ -73,7 +73,7 @@ fn after_a_new_mount_no_number_is_sent_again() {
 #[test]
 fn the_grace_period_stands_still_while_the_gateway_takes_no_logons() {
     const GRACE_MS: u64 = 5_000;
-    rialto_site::keep_users_deadlines();
+    rialto_harness::keep_users_deadlines();
     let market = SMALL_MARKET.replace("grace_ms = 10000", &format!("grace_ms = {GRACE_MS}"));
     let venue = Venue::start(&plan(1).market(market));
     let mut dealer = Dealer::new(&venue);

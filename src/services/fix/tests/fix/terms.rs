@@ -6,7 +6,7 @@ use rialto::agent::real_time;
 use rialto::event_store::Reader;
 use rialto::types::Nanos;
 use rialto::types::event::{Event, Replaced};
-use rialto_site::fix::{buy, cancel, now, replace, status, time};
+use rialto_harness::fix::{buy, cancel, now, replace, status, time};
 
 use crate::site::FixVenue;
 use crate::trading::beta_offers;

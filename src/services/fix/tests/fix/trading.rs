@@ -1,6 +1,6 @@
 //! Orders from a broker to the exchange and back.
 
-use rialto_site::fix::now;
+use rialto_harness::fix::now;
 
 use crate::Broker;
 use crate::site::FixVenue;

@@ -5,8 +5,8 @@ use std::net::SocketAddr;
 
 use rialto_config::venue::{Endpoint, Program};
 use rialto_control_plane::registry::{Grant, Registry, Table};
-use rialto_site::fix::{Message, now};
-use rialto_site::{SMALL_MARKET, Venue, VenuePlan, connect, eventually, wait_for};
+use rialto_harness::fix::{Message, now};
+use rialto_harness::{SMALL_MARKET, Venue, VenuePlan, connect, eventually, wait_for};
 use serde_json::Value;
 
 use crate::Broker;
@@ -185,6 +185,6 @@ impl Dealer {
 fn the_answer_to_a_tiny_iceberg_names_its_raised_display() {
     let venue = Venue::start(&plan(1));
     let answer =
-        Dealer::new(&venue).enter(&(rialto_site::fix::buy("a", 5_000, "24.00") + " 111=1"));
+        Dealer::new(&venue).enter(&(rialto_harness::fix::buy("a", 5_000, "24.00") + " 111=1"));
     assert_eq!(answer.get(58), "MaxFloor(111) is raised to 50");
 }

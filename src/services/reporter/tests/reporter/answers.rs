@@ -3,10 +3,12 @@
 use std::collections::BTreeMap;
 
 use rialto::types::{Date, Side};
+use rialto_harness::Scratch;
+use rialto_harness::history::{
+    ALFA, BETA, Exchange, day_of_busts, ended_day, new_exchange, open_day,
+};
+use rialto_harness::postgresql::Server;
 use rialto_reports::{Filter, Keeper, Location, Question, Reports, reconcile};
-use rialto_site::Scratch;
-use rialto_site::history::{ALFA, BETA, Exchange, day_of_busts, ended_day, new_exchange, open_day};
-use rialto_site::postgresql::Server;
 use serde_json::Value as Json;
 
 use crate::databases::{InFile as _, OnServer as _};

@@ -7,9 +7,9 @@ use std::time::Duration;
 
 use rialto_day_archive::eod::archive;
 use rialto_day_archive::{Cut, Manifest};
+use rialto_harness::history::{Exchange, day_end, eventful_day};
+use rialto_harness::{Scratch, exit_of, must_end};
 use rialto_reports::{Location, Record, Reporter, reconcile};
-use rialto_site::history::{Exchange, day_end, eventful_day};
-use rialto_site::{Scratch, exit_of, must_end};
 use rusqlite::Connection;
 
 use crate::answers::told;

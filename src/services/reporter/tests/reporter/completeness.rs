@@ -2,8 +2,8 @@
 
 use std::fs;
 
-use rialto_site::history::{ALFA, BETA, Exchange, day_end, new_exchange};
-use rialto_site::{Scratch, exit_of, must_end};
+use rialto_harness::history::{ALFA, BETA, Exchange, day_end, new_exchange};
+use rialto_harness::{Scratch, exit_of, must_end};
 
 use crate::catch_up;
 use crate::databases::InFile as _;

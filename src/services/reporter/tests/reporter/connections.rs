@@ -1,9 +1,9 @@
 //! Tests that two connections to a PostgreSQL server store every event once.
 
 use postgres::Client;
+use rialto_harness::history::{amend_some, ended_day, eventful_day, open_day};
+use rialto_harness::postgresql::Server;
 use rialto_reports::{Filter, Location, Question, Reporter};
-use rialto_site::history::{amend_some, ended_day, eventful_day, open_day};
-use rialto_site::postgresql::Server;
 
 use crate::databases::OnServer as _;
 use crate::{ask, catch_up, reconciled};

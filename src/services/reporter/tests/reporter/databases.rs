@@ -1,8 +1,8 @@
 //! The databases of a test: a SQLite file in its directory, or one on its PostgreSQL server.
 
+use rialto_harness::Scratch;
+use rialto_harness::postgresql::{Server, USER};
 use rialto_reports::Location;
-use rialto_site::Scratch;
-use rialto_site::postgresql::{Server, USER};
 
 pub(crate) trait InFile {
     /// A SQLite database.

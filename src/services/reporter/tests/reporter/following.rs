@@ -3,9 +3,9 @@
 use std::fs;
 use std::time::Instant;
 
+use rialto_harness::history::{Exchange, open_day};
+use rialto_harness::{Running, Scratch, exit_of, must_end, signal};
 use rialto_reports::Reports;
-use rialto_site::history::{Exchange, open_day};
-use rialto_site::{Running, Scratch, exit_of, must_end, signal};
 
 use crate::databases::InFile as _;
 use crate::process::{address, program, run};
@@ -64,7 +64,7 @@ fn logs_that_are_catching_up_with_the_database_are_not_taken_for_restored() {
 
 #[test]
 fn it_goes_on_after_sighup() {
-    rialto_site::keep_users_deadlines();
+    rialto_harness::keep_users_deadlines();
     let (scratch, exchange, reporter) = followed();
     signal(reporter.id(), "HUP");
     drop(exchange);
@@ -73,7 +73,7 @@ fn it_goes_on_after_sighup() {
 
 /// Restores a backup that lacks some events, and then has these transfers instead.
 fn a_restore_stops_it_and_the_database_stays(transfers: i64) {
-    rialto_site::keep_users_deadlines();
+    rialto_harness::keep_users_deadlines();
     let (scratch, _exchange, mut reporter) = followed();
     let before = stored(&scratch);
     let (backup, mut restored) = open_day(10);

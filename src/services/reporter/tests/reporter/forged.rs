@@ -6,12 +6,12 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::Path;
 
 use rialto::types::{Date, Phase};
+use rialto_harness::Scratch;
+use rialto_harness::history::{ALFA, BETA, new_exchange};
 use rialto_reports::{
     Filter, Keeper, Location, Question, Record, ReportError, Reporter, Reports, Supervision,
     export_day, reconcile,
 };
-use rialto_site::Scratch;
-use rialto_site::history::{ALFA, BETA, new_exchange};
 
 use crate::catch_up;
 use crate::databases::InFile as _;

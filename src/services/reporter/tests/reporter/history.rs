@@ -5,9 +5,9 @@ use std::fs;
 
 use rialto::types::command::NewOrder;
 use rialto::types::{Side, TimeInForce};
+use rialto_harness::Scratch;
+use rialto_harness::history::{ALFA, BETA, Exchange, day_end, new_exchange};
 use rialto_reports::{Filter, Location, Past, Question, Reports, export_day};
-use rialto_site::Scratch;
-use rialto_site::history::{ALFA, BETA, Exchange, day_end, new_exchange};
 use serde_json::Value as Json;
 
 use crate::answers::{in_both, told};

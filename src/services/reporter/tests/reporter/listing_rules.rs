@@ -2,8 +2,8 @@
 
 use rialto::types::command::{CommandHeader, InstrumentName, InstrumentUpdate, TickTableDefine};
 use rialto::types::{ListingRules, Nanos, Price, Symbol, TickStep, TickTable, pad_name};
+use rialto_harness::history::new_exchange;
 use rialto_reports::Location;
-use rialto_site::history::new_exchange;
 use zerocopy::FromZeros as _;
 
 use crate::answers::in_both;

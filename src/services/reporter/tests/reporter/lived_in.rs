@@ -3,10 +3,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use rialto::types::event::Event;
+use rialto_harness::history::{
+    Exchange, Facts, Fill, Order, candles, live, new_exchange, same_rows,
+};
+use rialto_harness::postgresql::Server;
+use rialto_harness::{Random, Scratch, prints};
 use rialto_reports::{Keeper, Location, Reports};
-use rialto_site::history::{Exchange, Facts, Fill, Order, candles, live, new_exchange, same_rows};
-use rialto_site::postgresql::Server;
-use rialto_site::{Random, Scratch, prints};
 use serde_json::{Value as Json, json};
 
 use crate::answers::balances;

@@ -25,10 +25,10 @@ mod shortfall;
 mod supervision;
 mod year;
 
+use rialto_harness::{Scratch, eventually as until};
 use rialto_reports::{
     Filter, Location, Question, Reconciled, Record, ReportError, Reporter, Reports, reconcile,
 };
-use rialto_site::{Scratch, eventually as until};
 use serde_json::Value as Json;
 
 /// Stores all events of the logs in the database.

@@ -1,10 +1,10 @@
 //! Old days cost a report nothing, and one that was removed falsifies none.
 
 use rialto::types::Nanos;
+use rialto_harness::Scratch;
+use rialto_harness::history::{ended_day, eventful_day};
+use rialto_harness::postgresql::Server;
 use rialto_reports::{Filter, Past, Question, Record, Reports, Supervision, export_day};
-use rialto_site::Scratch;
-use rialto_site::history::{ended_day, eventful_day};
-use rialto_site::postgresql::Server;
 
 use crate::databases::{InFile as _, OnServer as _};
 use crate::reconciling::execute;
@@ -66,7 +66,7 @@ fn a_report_that_needs_a_removed_day_names_it_and_the_others_stay_the_same() {
         reports.past_trades(&past(0), see).err(),
         export_day(database, None, all.from.unwrap(), &scratch.join("export")).err(),
     ] {
-        rialto_site::must_say(&error.unwrap().to_string(), &["of 2026-11-23", "report load"]);
+        rialto_harness::must_say(&error.unwrap().to_string(), &["of 2026-11-23", "report load"]);
     }
 }
 

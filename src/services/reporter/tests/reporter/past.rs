@@ -2,9 +2,9 @@
 
 use rialto::types::Nanos;
 use rialto_event_store::{Place, Reader};
+use rialto_harness::Scratch;
+use rialto_harness::history::{Facts, same_rows};
 use rialto_reports::{Location, Past, Record, Reports};
-use rialto_site::Scratch;
-use rialto_site::history::{Facts, same_rows};
 use rialto_text::decimal::show;
 use serde_json::json;
 

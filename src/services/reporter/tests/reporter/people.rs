@@ -3,9 +3,9 @@
 use postgres::NoTls;
 use postgres::config::Host;
 use rialto::types::Nanos;
+use rialto_harness::postgresql::Server;
+use rialto_harness::{Scratch, exit_of, must_end};
 use rialto_reports::{Decision, Location, OpenKey, People};
-use rialto_site::postgresql::Server;
-use rialto_site::{Scratch, exit_of, must_end};
 use serde_json::{Map, json};
 
 use crate::answers::told;

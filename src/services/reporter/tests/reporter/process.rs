@@ -6,16 +6,16 @@ use std::process::Command;
 use std::thread;
 use std::time::Duration;
 
+use rialto_harness::history::{Exchange, ended_day, eventful_day, open_day};
+use rialto_harness::postgresql::Server;
+use rialto_harness::{Running, Scratch, exit_of, must_end};
 use rialto_reports::{Filter, Location, Question, Reports};
-use rialto_site::history::{Exchange, ended_day, eventful_day, open_day};
-use rialto_site::postgresql::Server;
-use rialto_site::{Running, Scratch, exit_of, must_end};
 
 use crate::databases::{InFile as _, OnServer as _};
 use crate::{ask, catch_up, reconciled, until};
 
 pub(crate) fn program() -> Command {
-    rialto_site::command(env!("CARGO_BIN_EXE_rialto-reporter"))
+    rialto_harness::command(env!("CARGO_BIN_EXE_rialto-reporter"))
 }
 
 pub(crate) fn run(scratch: &Scratch, database: &str) -> Command {

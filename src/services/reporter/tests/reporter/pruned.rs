@@ -6,13 +6,13 @@ use std::{fs, thread};
 use rialto::types::{Date, Nanos};
 use rialto_day_archive::Cut;
 use rialto_event_store::manifest::{CLOSING, Summary, sessions};
+use rialto_harness::history::{live, new_exchange};
+use rialto_harness::postgresql::Server;
+use rialto_harness::{Random, Scratch, exit_of, must_end, must_say};
 use rialto_reports::{
     Filter, Keeper, Load, Location, Past, Question, Record, ReportError, Reporter, Reports,
     Supervision, due_days, export_day,
 };
-use rialto_site::history::{live, new_exchange};
-use rialto_site::postgresql::Server;
-use rialto_site::{Random, Scratch, exit_of, must_end, must_say};
 use rusqlite::OptionalExtension as _;
 use serde_json::Value as Json;
 

@@ -6,10 +6,10 @@ use std::fs;
 
 use rialto::types::Date;
 use rialto::types::event::Event;
+use rialto_harness::history::{Facts, Order, live, new_exchange, open_day, same_rows};
+use rialto_harness::postgresql::Server;
+use rialto_harness::{Random, Scratch, exit_of, must_end, must_say};
 use rialto_reports::{Location, export_day};
-use rialto_site::history::{Facts, Order, live, new_exchange, open_day, same_rows};
-use rialto_site::postgresql::Server;
-use rialto_site::{Random, Scratch, exit_of, must_end, must_say};
 use rusqlite::Connection;
 use serde_json::{Value as Json, json};
 

@@ -3,10 +3,10 @@
 use std::fs;
 use std::path::Path;
 
+use rialto_harness::history::open_day;
+use rialto_harness::postgresql::Server;
+use rialto_harness::{Scratch, exit_of, must_end};
 use rialto_reports::{Keeper, Location, People, Reports};
-use rialto_site::history::open_day;
-use rialto_site::postgresql::Server;
-use rialto_site::{Scratch, exit_of, must_end};
 
 use crate::answers::told;
 use crate::databases::{InFile as _, OnServer as _};

@@ -4,10 +4,10 @@ use std::collections::BTreeSet;
 use std::fs;
 use std::path::Path;
 
+use rialto_harness::Scratch;
+use rialto_harness::history::{Exchange, eventful_day, open_day};
+use rialto_harness::postgresql::Server;
 use rialto_reports::{Filter, Location, Question, Reports};
-use rialto_site::Scratch;
-use rialto_site::history::{Exchange, eventful_day, open_day};
-use rialto_site::postgresql::Server;
 
 use crate::databases::{InFile as _, OnServer as _};
 use crate::{ask, catch_up, reconciled};

@@ -1,7 +1,7 @@
 //! A report says when its database has not reached the time that was asked for.
 
+use rialto_harness::Scratch;
 use rialto_reports::{Filter, Reports};
-use rialto_site::Scratch;
 
 use crate::catch_up;
 use crate::databases::InFile as _;

@@ -2,10 +2,10 @@
 
 use rialto::types::command::{CommandHeader, Halt, IssueDefine, PortDefine, PortUp, Put};
 use rialto::types::{Epoch, FirmCode, Isin, Lei, Nanos, Phase, PortId, PortKind, Symbol};
+use rialto_harness::Random;
+use rialto_harness::commands::At;
+use rialto_harness::history::{ALFA, BETA, day_end, new_exchange};
 use rialto_reports::{Filter, Question, Reports, Supervision};
-use rialto_site::Random;
-use rialto_site::commands::At;
-use rialto_site::history::{ALFA, BETA, day_end, new_exchange};
 use zerocopy::FromZeros as _;
 
 use crate::answers::{in_both, told};

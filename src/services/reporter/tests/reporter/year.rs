@@ -6,9 +6,9 @@ use rialto::types::command::{CommandHeader, CorporateAction, DayStart, IssueDefi
 use rialto::types::{AccountId, ActionKind, ActionTerms, Date, Isin, Nanos, Symbol};
 use rialto_config::Zone;
 use rialto_config::market::Market;
+use rialto_harness::commands::At;
+use rialto_harness::history::{ALFA, BETA, day_end, new_exchange};
 use rialto_reports::{Filter, Question, Reports};
-use rialto_site::commands::At;
-use rialto_site::history::{ALFA, BETA, day_end, new_exchange};
 use zerocopy::FromZeros as _;
 
 use crate::answers::balances;

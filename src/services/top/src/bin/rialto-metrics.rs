@@ -23,8 +23,8 @@ struct Arguments {
 }
 
 fn main() -> ExitCode {
-    rialto_manual::on_request::<Arguments>("rialto-metrics");
-    let arguments = rialto_manual::help::parse::<Arguments>();
+    rialto_console::manual::on_request::<Arguments>("rialto-metrics");
+    let arguments = rialto_console::help::parse::<Arguments>();
     if let Err(error) = arguments.log.start(queued_stderr()) {
         fail("rialto", error);
         return ExitCode::FAILURE;

@@ -6,8 +6,8 @@ use ratatui::Frame;
 use ratatui::layout::Rect;
 use ratatui::text::{Line, Span as TextSpan};
 use ratatui::widgets::Paragraph;
-use rialto_manual::graph::Series;
-use rialto_manual::terminal::{BLUE, GOLD};
+use rialto_console::graph::Series;
+use rialto_console::terminal::{BLUE, GOLD};
 
 use super::Theme;
 use crate::format::{count, time};

@@ -4,8 +4,8 @@ use ratatui::Frame;
 use ratatui::layout::Constraint::{Fill, Length};
 use ratatui::layout::{Constraint, Layout, Rect};
 use ratatui::text::{Line, Span as TextSpan};
+use rialto_console::terminal::{GOLD, GREEN};
 use rialto_control_plane::Role;
-use rialto_manual::terminal::{GOLD, GREEN};
 use rialto_protocol::types::Nanos;
 use rialto_runtime::agent::real_time;
 

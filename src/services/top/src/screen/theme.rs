@@ -2,7 +2,7 @@
 
 use ratatui::style::{Color, Modifier, Style};
 use ratatui::text::Span;
-use rialto_manual::terminal::{self, GOLD, LINE, MICRO, ORANGE};
+use rialto_console::terminal::{self, GOLD, LINE, MICRO, ORANGE};
 
 /// How the screen looks.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -6,7 +6,7 @@ use std::net::SocketAddr;
 use std::path::Path;
 
 use rialto::counters::Meanings;
-use rialto_site::{Port, Running, eventually, installed};
+use rialto_harness::{Port, Running, eventually, installed};
 use rialto_top::metrics::Families;
 use serde_json::Value;
 

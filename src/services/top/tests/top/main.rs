@@ -8,7 +8,7 @@ mod screen;
 use std::net::SocketAddr;
 
 use rialto::config::venue::{Endpoint, Program};
-use rialto_site::{Broker, Caller, Venue, VenuePlan, wait_for};
+use rialto_harness::{Broker, Caller, Venue, VenuePlan, wait_for};
 
 /// A venue without companions.
 fn start() -> Venue {

@@ -7,7 +7,7 @@ use rialto::client::Credentials;
 use rialto::config::venue::Endpoint;
 use rialto::counters::{COUNTERS_FILE, CounterFile, CounterReader, Meanings};
 use rialto::types::Nanos;
-use rialto_site::{Broker, Running, Venue, eventually};
+use rialto_harness::{Broker, Running, Venue, eventually};
 
 use crate::{get, start, trade, with_metrics};
 

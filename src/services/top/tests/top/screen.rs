@@ -7,7 +7,7 @@ use ratatui::backend::TestBackend;
 use ratatui::crossterm::event::{KeyCode, KeyEvent};
 use rialto::config::venue::Program;
 use rialto::counters::COUNTERS_FILE;
-use rialto_site::{Venue, VenuePlan, eventually, rialto, succeeds};
+use rialto_harness::{Venue, VenuePlan, eventually, rialto, succeeds};
 use rialto_top::health::Watcher;
 use rialto_top::market::Market;
 use rialto_top::screen::{Model, Theme, ViewState, draw};
@@ -132,7 +132,7 @@ fn the_view_of_latency_has_the_time_of_a_write_and_its_commands() {
 
 #[test]
 fn a_reader_that_falls_behind_is_marked_in_the_overview() {
-    rialto_site::keep_users_deadlines();
+    rialto_harness::keep_users_deadlines();
     let venue = Venue::start(&VenuePlan::new(1).only(&[Program::Api]));
     let mut model = model_without_trade(&venue);
     let mut shows = |readers: &str| {

@@ -18,6 +18,7 @@ use rialto_admin::units::show_moment;
 use rialto_config::secrets::load_cluster_key;
 use rialto_config::venue::{Program, Venue};
 use rialto_config::{Config, locate};
+use rialto_console::{eprintln, println};
 use rialto_control_plane::ControlPlane;
 use rialto_control_plane::copies::is_url;
 use rialto_control_plane::files::{about, become_node_user};

@@ -8,6 +8,7 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::{fs, io};
 
+use rialto_console::eprintln;
 use rialto_runtime::sys::file::create_directory;
 
 use super::manifest::{Sum, summed};

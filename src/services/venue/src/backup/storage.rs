@@ -4,6 +4,7 @@
 use std::path::{self, Path};
 
 use rialto_config::Config;
+use rialto_console::eprintln;
 use rialto_control_plane::ControlPlane;
 use rialto_control_plane::copies::{State, Verified};
 use rialto_control_plane::registry::{Expect, RegistryError};

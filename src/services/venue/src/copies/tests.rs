@@ -3,8 +3,8 @@
 use std::fs;
 use std::path::PathBuf;
 
-use rialto_site::Scratch;
-use rialto_site::history::{Exchange, eventful_day};
+use rialto_harness::Scratch;
+use rialto_harness::history::{Exchange, eventful_day};
 
 use super::*;
 

@@ -172,7 +172,7 @@ mod tests {
     use std::os::unix::fs::symlink;
 
     use rialto_event_store::manifest::Summary;
-    use rialto_site::{Scratch, must_say};
+    use rialto_harness::{Scratch, must_say};
 
     use super::*;
     use crate::copies::tests::archived;

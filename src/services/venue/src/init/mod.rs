@@ -11,12 +11,13 @@ use std::path::{Path, PathBuf};
 
 use rialto_config::venue::{Endpoint, Program, Venue};
 use rialto_config::{Config, Durability};
+use rialto_console::help::{wrapped, wrapped_command};
+use rialto_console::println;
 use rialto_control_plane::exposure::ExposedGroup;
 use rialto_control_plane::founding::{SECRETS_FILE, STAFF, found, tokens};
 use rialto_control_plane::host_files::Place;
 use rialto_control_plane::membership::hosts::Hosts;
 use rialto_control_plane::sign_in::tls_advice;
-use rialto_manual::help::{wrapped, wrapped_command};
 use rialto_net::ipv4::Ipv4Network;
 
 use self::files::MarketFile;

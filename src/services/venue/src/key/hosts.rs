@@ -6,6 +6,7 @@ use std::time::{Duration, Instant};
 
 use rialto_config::Config;
 use rialto_config::secrets::KeyFile;
+use rialto_console::eprintln;
 use rialto_control_plane::registry::rotation::{Holding, Plan};
 use rialto_control_plane::registry::{
     Expect, Registry, RegistryError, Table, Write, Writer, all_tables,

@@ -11,6 +11,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use rialto_config::secrets::{random, write_private};
+use rialto_console::{eprintln, println};
 use rialto_control_plane::operator;
 use rialto_control_plane::registry::rotation::{Plan, inbox};
 use rialto_control_plane::registry::{Expect, RegistryError, Table, Write};

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use rialto_console::println;
 use rialto_control_plane::registry::{Expect, Row, Table, Write};
 use rialto_control_plane::{ControlPlane, Projection};
 use rialto_protocol::types::event::Event;

@@ -357,7 +357,7 @@ mod tests {
 
     #[test]
     fn the_oldest_days_stay_away_once_they_were_moved_out() {
-        let state = rialto_site::Scratch::on_disk();
+        let state = rialto_harness::Scratch::on_disk();
         let days = |days: &str| days.chars().map(|day| Name(day.into())).collect();
         let wanted = |ours| wanted(&state, &days(ours), &days("12345")).unwrap();
         assert_eq!(wanted("4"), days("1235"));
@@ -369,7 +369,7 @@ mod tests {
 
     #[test]
     fn an_unreadable_manifest_does_not_keep_a_day_from_being_fetched() {
-        let archive = rialto_site::Scratch::on_disk();
+        let archive = rialto_harness::Scratch::on_disk();
         let manifest = |first: u64, last: u64| {
             let part = serde_json::json!({
                 "first_sequence": first, "last_sequence": last, "sealed_below": 0, "hash_after": ""

@@ -10,6 +10,7 @@ use std::{env, fs};
 
 use rialto_config::Config;
 use rialto_config::venue::Program;
+use rialto_console::println;
 use rialto_control_plane::host_files::Place;
 use rialto_control_plane::operator;
 use rialto_node::{begin_generation, confirm_date};

@@ -8,6 +8,7 @@ use std::time::Duration;
 use rialto_config::Config;
 use rialto_config::secrets::load_cluster_key;
 use rialto_config::venue::{Host, Venue};
+use rialto_console::println;
 use rialto_node::{FEATURES, answering_host};
 
 use crate::Failure;

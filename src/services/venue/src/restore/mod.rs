@@ -15,6 +15,7 @@ use std::{fs, io};
 use clap::ArgGroup;
 use rialto_admin::units::show_moment;
 use rialto_config::{Backend, Config, locate};
+use rialto_console::println;
 use rialto_control_plane::files::become_node_user;
 use rialto_control_plane::host_files::{Place, Plan};
 use rialto_control_plane::membership::token;

@@ -3,6 +3,7 @@
 
 use rialto_admin::market::{end_recovery, resume_each};
 use rialto_config::Config;
+use rialto_console::println;
 use rialto_control_plane::operator::leader_admin;
 use rialto_control_plane::registry::{
     Expect, Grant, Registry, TRANSFERS_BLOCKED, Table, Write, Writer,

@@ -7,6 +7,7 @@ use std::io::BufReader;
 use std::path::PathBuf;
 
 use rialto_config::Config;
+use rialto_console::println;
 use rialto_control_plane::files::{about, become_node_user};
 use rialto_engine::Engine;
 use rialto_event_store::manifest::{Summary, sessions};

@@ -8,11 +8,11 @@ use std::process::Command;
 use rialto_config::venue::{Endpoint, Program};
 use rialto_event_store::manifest::sessions;
 use rialto_event_store::{Identity, LogKind, Options, Writer};
-use rialto_protocol::types::{Cause, FrameKind, Line, Nanos};
-use rialto_site::{
+use rialto_harness::{
     Broker, Logs, Node, Outcome as _, Setup, Venue, VenuePlan, eventually, fails, must_say, rialto,
     succeeds, wait_for,
 };
+use rialto_protocol::types::{Cause, FrameKind, Line, Nanos};
 use rusqlite::Connection;
 
 /// Runs an operator's command until it says these words: hosts follow their leader with a delay.
@@ -138,7 +138,7 @@ fn a_damaged_or_partial_backup_foreign_keys_and_a_used_host_change_nothing() {
     let [venue, other] = [(); 2].map(|()| Venue::start(&VenuePlan::new(1).only(&[])));
     let (backup, foreign) = (back_up(&venue, 1), back_up(&other, 1).with_extension("keys"));
     let to = venue.folder.join("new");
-    let verify = || rialto_site::run(rialto().arg("backup").arg(&backup).arg("--verify"));
+    let verify = || rialto_harness::run(rialto().arg("backup").arg(&backup).arg("--verify"));
     let refused = |words: &str| {
         verify().must_fail_with(words);
         must_say(&fails(&mut restore(&backup, &to)), &[words]);
@@ -319,7 +319,7 @@ fn a_daily_backup_copies_only_what_is_new_and_is_whole_without_the_others() {
     let mut alfa = Broker::greeted(&node, "ALFA01");
     let (disk, config) = (node.site.disk.join(""), node.site.config());
     let run = |words: &[&str]| {
-        rialto_site::run(rialto().current_dir(&disk).args(words).arg("--config").arg(&config))
+        rialto_harness::run(rialto().current_dir(&disk).args(words).arg("--config").arg(&config))
     };
     let parts = |backup: &str| {
         let files = fs::read_dir(disk.join(backup)).unwrap().flatten();
@@ -443,8 +443,9 @@ fn a_node_without_a_venue_whose_first_commands_were_retired_is_restored_from_a_s
         node.site.commands().join("beginning").exists()
     });
     let (backup, config) = (node.site.disk.join("backup"), node.site.config());
-    let with_config =
-        |verb: &str| rialto_site::run(rialto().arg(verb).arg(&backup).arg("--config").arg(&config));
+    let with_config = |verb: &str| {
+        rialto_harness::run(rialto().arg(verb).arg(&backup).arg("--config").arg(&config))
+    };
     eventually("a snapshot is usable", || with_config("backup").0);
     node.kill9();
     with_config("restore").must_fail_with("has data already");

@@ -7,13 +7,13 @@ use std::time::Duration;
 
 use rialto_client::{Addresses, ClientError, Incoming, Protocol, SessionClient};
 use rialto_config::venue::Endpoint;
-use rialto_protocol::types::{SessionId, Side};
-use rialto_protocol::wire::ouch::{Enter, Options};
-use rialto_protocol::wire::ufo::{LoginRequest, Upstream};
-use rialto_site::{
+use rialto_harness::{
     Backend, SMALL_MARKET, SOON, Venue, VenuePlan, credentials, eventually, order, rialto, said,
     wait_for,
 };
+use rialto_protocol::types::{SessionId, Side};
+use rialto_protocol::wire::ouch::{Enter, Options};
+use rialto_protocol::wire::ufo::{LoginRequest, Upstream};
 
 const MOMENT: Duration = Duration::from_millis(100);
 

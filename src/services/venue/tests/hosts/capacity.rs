@@ -2,7 +2,7 @@
 
 use std::fs;
 
-use rialto_site::{Venue, VenuePlan, eventually, fails, must_say, succeeds};
+use rialto_harness::{Venue, VenuePlan, eventually, fails, must_say, succeeds};
 
 #[test]
 fn a_raised_capacity_holds_after_a_restart_and_on_a_host_that_joins() {

@@ -3,9 +3,9 @@
 use std::fs;
 use std::process::Command;
 
+use rialto_harness::{Scratch, succeeds};
 use rialto_protocol::types::Nanos;
 use rialto_runtime::agent::real_time;
-use rialto_site::{Scratch, succeeds};
 
 /// A library that adds the seconds in a file to the system's clock.
 const LIBRARY: &str = include_str!("../../../../../tests/checker/src/clock.c");

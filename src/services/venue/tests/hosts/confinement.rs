@@ -5,7 +5,7 @@ use std::fs;
 use std::os::unix::fs::PermissionsExt as _;
 
 use rialto_config::venue::Program;
-use rialto_site::{Outcome as _, Scratch, Venue, VenuePlan, must_say, rialto, wait_for};
+use rialto_harness::{Outcome as _, Scratch, Venue, VenuePlan, must_say, rialto, wait_for};
 
 /// A shell cannot trap a signal that is ignored when it starts.
 const STAND_IN: &str = r#"#!/usr/bin/env -S --default-signal=HUP sh

@@ -13,9 +13,9 @@ use rialto_config::venue::{Endpoint, Program};
 use rialto_event_store::{
     Control, ControlFile, LogKind, Options, Reader, Snapshots, Writer, may_continue,
 };
+use rialto_harness::{Broker, Outcome as _, Venue, VenuePlan, eventually, installed, rialto};
 use rialto_protocol::types::{Cause, FrameHeader, FrameKind, Line, Position};
 use rialto_runtime::sys::log_memory::segment_path;
-use rialto_site::{Broker, Outcome as _, Venue, VenuePlan, eventually, installed, rialto};
 
 const SEGMENT: u64 = 1 << 20;
 

@@ -7,14 +7,14 @@ use std::process::Command;
 
 use rialto_config::Zone;
 use rialto_config::venue::{Endpoint, Program};
-use rialto_protocol::types::{Date, Nanos};
-use rialto_runtime::agent::real_time;
-use rialto_site::fix::{self, Session};
-use rialto_site::http::Caller;
-use rialto_site::websocket::{ask, hear, open};
-use rialto_site::{
+use rialto_harness::fix::{self, Session};
+use rialto_harness::http::Caller;
+use rialto_harness::websocket::{ask, hear, open};
+use rialto_harness::{
     Broker, Running, SMALL_MARKET, Venue, VenuePlan, eventually, must_say, succeeds,
 };
+use rialto_protocol::types::{Date, Nanos};
+use rialto_runtime::agent::real_time;
 use serde_json::json;
 
 use crate::clock::TestClock;

@@ -9,7 +9,7 @@ use std::process::Command;
 use rialto_config::Config;
 use rialto_config::venue::{Endpoint, Program};
 use rialto_control_plane::registry::{Grant, Registry, Table};
-use rialto_site::{
+use rialto_harness::{
     Caller, SMALL_MARKET, Scratch, Venue, VenuePlan, eventually, fails, must_say, rialto, run,
     signal, succeeds,
 };
@@ -272,7 +272,7 @@ fn init_always_writes_the_durability() {
     ] {
         let said = succeeds(&mut init(&folder, &format!("--directory {name}{more}")));
         must_say(&said, &[&format!("Durability is \"{durability}\"")]);
-        let written = rialto_site::NodeConfig::read(&folder.join(name).join("node.toml"));
+        let written = rialto_harness::NodeConfig::read(&folder.join(name).join("node.toml"));
         assert_eq!(written.0["logs"]["durability"].as_str(), Some(durability), "{name}");
     }
 }

@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use rialto_config::venue::{Endpoint, Program};
 use rialto_control_plane::membership::token;
-use rialto_site::{Running, Venue, VenuePlan, eventually, must_say, rialto, run, succeeds};
+use rialto_harness::{Running, Venue, VenuePlan, eventually, must_say, rialto, run, succeeds};
 
 use crate::link::{change, done};
 

@@ -9,7 +9,7 @@ use std::thread;
 use rialto_config::venue::{Endpoint, Program};
 use rialto_control_plane::requests::socket::{Answer, connect, receive, send};
 use rialto_control_plane::requests::{Call, socket_path};
-use rialto_site::{
+use rialto_harness::{
     Broker, SMALL_MARKET, SOON, Venue, VenuePlan, eventually, must_say, rialto, run, succeeds,
     wait_for,
 };
@@ -221,7 +221,7 @@ fn a_new_host_fetches_the_archive_and_refuses_a_damaged_copy() {
 
 mod long {
     use rialto_event_store::manifest::sessions;
-    use rialto_site::segment_reached;
+    use rialto_harness::segment_reached;
 
     use super::*;
 

@@ -4,9 +4,9 @@ use std::fs;
 use std::net::{Ipv4Addr, SocketAddr, TcpStream};
 
 use rialto_config::venue::{Endpoint, Program};
-use rialto_site::fix::{self, Session};
-use rialto_site::http::Caller;
-use rialto_site::{SOON, Venue, VenuePlan, eventually, wait_for};
+use rialto_harness::fix::{self, Session};
+use rialto_harness::http::Caller;
+use rialto_harness::{SOON, Venue, VenuePlan, eventually, wait_for};
 use socket2::{Domain, Socket, Type};
 
 pub(crate) fn venue(programs: &[Program]) -> Venue {

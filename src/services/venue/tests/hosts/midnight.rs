@@ -5,12 +5,12 @@ use std::process::Command;
 
 use rialto_config::Zone;
 use rialto_config::venue::{Endpoint, Program};
-use rialto_protocol::types::{Date, Nanos};
-use rialto_runtime::agent::real_time;
-use rialto_site::{
+use rialto_harness::{
     Broker, SMALL_MARKET, Venue, VenuePlan, eventually, keep_users_deadlines, must_say, rialto,
     signal, succeeds, wait_for,
 };
+use rialto_protocol::types::{Date, Nanos};
+use rialto_runtime::agent::real_time;
 
 use crate::clock::TestClock;
 
@@ -177,7 +177,7 @@ impl Week {
         let database = self.venue.directory(host).join("reporter/report.db");
         wait_for("the report is whole", || {
             let mut report = self.venue.command(host, &["report"]);
-            rialto_site::output(report.args(words).arg("--database").arg(&database)).ok()
+            rialto_harness::output(report.args(words).arg("--database").arg(&database)).ok()
         })
     }
 

@@ -1,7 +1,7 @@
 //! Venues whose hosts have networks of their own, set up by the commands of the manual and run by
 //! the shipped service.
 
-use rialto_site::{Scratch, installed, must_say, python, rialto, succeeds};
+use rialto_harness::{Scratch, installed, must_say, python, rialto, succeeds};
 
 /// Runs a script of this directory in a private network. Returns its output.
 fn play(script: &str, arguments: &[&str]) -> String {

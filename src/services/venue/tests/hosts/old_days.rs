@@ -4,9 +4,9 @@ use std::process::Command;
 
 use rialto_config::venue::Program;
 use rialto_event_store::manifest::{CLOSING, sessions};
+use rialto_harness::{Scratch, Venue, VenuePlan, eventually, must_say, signal, succeeds};
 use rialto_protocol::types::{Date, Nanos};
 use rialto_runtime::agent::real_time;
-use rialto_site::{Scratch, Venue, VenuePlan, eventually, must_say, signal, succeeds};
 
 #[test]
 fn days_leave_every_host_once_a_backup_has_them_and_a_new_host_gets_their_closing() {
@@ -120,6 +120,6 @@ mod long {
         let (folder, mut lab) = (Scratch::on_disk(), Command::new("sh"));
         lab.current_dir(concat!(env!("CARGO_MANIFEST_DIR"), "/../../.."));
         lab.args(["hwconfig/lab.sh", "src/services/venue/tests/hosts/manual.sh"]);
-        succeeds(lab.arg(rialto_site::rialto().get_program()).arg(&*folder));
+        succeeds(lab.arg(rialto_harness::rialto().get_program()).arg(&*folder));
     }
 }

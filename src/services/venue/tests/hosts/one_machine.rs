@@ -1,7 +1,7 @@
 //! A cluster on the loopback interface.
 
 use rialto_config::venue::{Endpoint, Program};
-use rialto_site::{Caller, Venue, VenuePlan, eventually};
+use rialto_harness::{Caller, Venue, VenuePlan, eventually};
 
 /// Waits until the service address leads to the API server that takes orders.
 fn await_leading_api(venue: &Venue) {

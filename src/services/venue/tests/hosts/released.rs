@@ -1,10 +1,10 @@
 //! The files of released venues, which `tests/released/venue-*/README.md` describe.
 
-use rialto_site::{Scratch, rialto, succeeds};
+use rialto_harness::{Scratch, rialto, succeeds};
 
 fn open(scenario: &str, files: &str) {
     let folder = Scratch::on_disk();
-    let mut lab = rialto_site::command("sh");
+    let mut lab = rialto_harness::command("sh");
     lab.current_dir(concat!(env!("CARGO_MANIFEST_DIR"), "/../../.."));
     lab.args(["hwconfig/lab.sh", "tests/released/venue.sh", scenario]);
     lab.arg(rialto().get_program()).arg(files);
@@ -24,7 +24,7 @@ fn after_a_power_cut_the_journals_of_a_release_give_back_every_confirmed_order()
 mod long {
     use std::process::Command;
 
-    use rialto_site::output;
+    use rialto_harness::output;
 
     use super::open;
 

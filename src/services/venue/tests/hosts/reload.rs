@@ -5,7 +5,7 @@ use std::io::Read as _;
 use std::net::TcpStream;
 
 use rialto_config::venue::{Endpoint, Program};
-use rialto_site::{
+use rialto_harness::{
     Outcome as _, SOON, Scratch, Venue, VenuePlan, eventually, installed, must_say, succeeds,
     wait_for,
 };

@@ -5,12 +5,12 @@ use std::os::unix::fs::{MetadataExt as _, PermissionsExt as _};
 use std::process::Command;
 
 use rialto_config::venue::Program;
-use rialto_protocol::types::{Date, Nanos};
-use rialto_runtime::agent::real_time;
-use rialto_site::{
+use rialto_harness::{
     Outcome as _, Running, SMALL_MARKET, Venue, VenuePlan, eventually, fails, must_say, signal,
     succeeds,
 };
+use rialto_protocol::types::{Date, Nanos};
+use rialto_runtime::agent::real_time;
 
 use crate::clock::TestClock;
 
@@ -59,7 +59,7 @@ fn other_users_get_no_file_whatever_the_umask_and_an_earlier_release_allowed() {
     fs::set_permissions(&logs, fs::Permissions::from_mode(0o755)).unwrap();
     let mut run = Command::new("sh");
     run.args(["-c", r#"umask 0; exec "$0" run --config "$1""#]);
-    run.arg(rialto_site::rialto().get_program()).arg(venue.config_file(1));
+    run.arg(rialto_harness::rialto().get_program()).arg(venue.config_file(1));
     Running::start(&mut run, &venue.folder.join("umask.log")).unwrap().stop();
     for name in ["", "commands", "events/00000000.seg"] {
         assert_eq!(logs.join(name).metadata().unwrap().mode() & 0o027, 0, "{name}");
@@ -153,7 +153,7 @@ fn init_takes_the_durability_and_config_check_refuses_a_url_without_repeating_it
 
 #[test]
 fn the_doctor_notices_the_paused_api_server_of_a_lone_host() {
-    rialto_site::keep_users_deadlines();
+    rialto_harness::keep_users_deadlines();
     let venue = Venue::start(&VenuePlan::new(1).only(&[Program::Api]));
     eventually("it serves", || venue.log_text(1).contains("ready http"));
     let api = venue.companion(1, Program::Api);
@@ -164,7 +164,7 @@ fn the_doctor_notices_the_paused_api_server_of_a_lone_host() {
 
 #[test]
 fn the_doctor_logs_in_without_a_trace_and_notices_a_paused_calendar() {
-    rialto_site::keep_users_deadlines();
+    rialto_harness::keep_users_deadlines();
     let venue = Venue::start(&VenuePlan::new(1).only(&[Program::Days]));
     let says = |words: &str| eventually(words, || venue.run(1, &["doctor"]).1.contains(words));
     says("ok       connection");
@@ -207,7 +207,7 @@ mod long {
 
     #[test]
     fn a_companion_that_hangs_is_restarted() {
-        rialto_site::keep_users_deadlines();
+        rialto_harness::keep_users_deadlines();
         let venue = Venue::start(&VenuePlan::new(1).only(&[Program::Api]));
         eventually("it serves", || venue.log_text(1).contains("ready http"));
         signal(venue.companion(1, Program::Api), "STOP");
@@ -217,7 +217,7 @@ mod long {
 
     #[test]
     fn a_leader_that_serves_no_fix_and_rest_fails_every_doctor_and_keeps_the_lead() {
-        rialto_site::keep_users_deadlines();
+        rialto_harness::keep_users_deadlines();
         let plan = VenuePlan::new(3).only(&[Program::Fix, Program::Api, Program::Link]);
         let venue = Venue::start(&plan.settings("cluster.election_ms = 2000"));
         let leader = venue.leader();

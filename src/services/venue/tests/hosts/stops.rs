@@ -6,11 +6,11 @@ use std::net::TcpStream;
 
 use rialto_client::{Credentials, Protocol, SessionClient};
 use rialto_config::venue::{Endpoint, Program};
+use rialto_harness::fix::{self, Message, Session};
+use rialto_harness::{Broker, SOON, Venue, connect, credentials, eventually, order, wait_for};
 use rialto_protocol::types::{SessionId, Side};
 use rialto_protocol::wire::ouch::{ENTER_BYTES_MAX, Enter, Options};
 use rialto_protocol::wire::soup::{self, LoginRequest, Packet};
-use rialto_site::fix::{self, Message, Session};
-use rialto_site::{Broker, SOON, Venue, connect, credentials, eventually, order, wait_for};
 use serde_json::json;
 
 use crate::members::{desk, log_on, venue};

@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use rialto_control_plane::registry::{Change, Grant, Registry, RegistryError, Writer, all_tables};
 use rialto_control_plane::{ControlPlane, Events, Projection};
-use rialto_site::{SOON, Venue, VenuePlan};
+use rialto_harness::{SOON, Venue, VenuePlan};
 
 /// A venue without companions but the link.
 fn start(hosts: u32) -> Venue {

@@ -11,8 +11,8 @@ use rialto_client::{ClientError, Credentials, SessionClient};
 use rialto_config::secrets::{KeyFile, PortSecrets};
 use rialto_config::venue::Endpoint;
 use rialto_control_plane::registry::{Expect, Grant, Role, Table, Write, write_grant};
+use rialto_harness::{SOON, Venue, must_say, wait_for};
 use rialto_protocol::types::SessionId;
-use rialto_site::{SOON, Venue, must_say, wait_for};
 
 use super::{done, follower, operator, refused, start, writer};
 

@@ -10,7 +10,7 @@ use rialto_control_plane::registry::{
     ChangeKind, Expect, Grant, Registry, RegistryError, Role, Table, VALUE_BYTES_MAX, Write,
     write_grant,
 };
-use rialto_site::{SOON, eventually};
+use rialto_harness::{SOON, eventually};
 
 use super::{done, follower, operator, start, writer};
 

@@ -120,7 +120,7 @@ mod tests {
             assert_eq!(batch.coverage.unwrap().closed_day, last);
         };
         let corpus = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/corpus/closing");
-        rialto_site::corpus::replay(corpus.as_ref(), target, 10_000);
+        rialto_harness::corpus::replay(corpus.as_ref(), target, 10_000);
         let whole = parse(&include_bytes!("../../tests/corpus/closing/two_days")[..]).unwrap();
         assert_eq!((whole.coverage.unwrap().first_day, whole.lots.len()), (3, 2));
     }

@@ -2,7 +2,8 @@
 //! command.
 //!
 //! The macros of `std` panic if the reader of a pipe has closed it, as in `rialto market day-end |
-//! true`. The macros of this module have the same names, so all commands use them.
+//! true`. The macros of this module have the same names, and commands import them instead. Clippy's
+//! `print_stdout` and `print_stderr` find a file that lacks the import.
 
 use std::fmt::Arguments;
 use std::io::{self, ErrorKind, Write};

@@ -2,15 +2,6 @@
 //!
 //! Every program of Rialto calls [`on_request`] first. `rialto manual DIR` writes those of `rialto`
 //! and runs the programs beside it with the option [`OPTION`].
-//!
-//! It also has what the programs' output for people has in common: help that fits the terminal,
-//! and the numbers, colours and graphs of the demo and of `rialto top`.
-
-pub mod format;
-pub mod graph;
-pub mod help;
-pub mod terminal;
-pub mod version;
 
 use std::env;
 use std::ffi::OsStr;

@@ -1,9 +1,7 @@
 //! The meaning of each counter. The page of the documentation that lists them is read here too, so
 //! the page, `rialto stat --describe` and the metrics for Prometheus say the same.
-//!
-//! A crate of its own, so that an edit of that page compiles no stage again.
 
-const PAGE: &str = include_str!("../../../docs/reference/counters.md");
+const PAGE: &str = include_str!("../../docs/reference/counters.md");
 
 /// How a value changes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
