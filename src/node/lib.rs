@@ -8,6 +8,7 @@
 //! | `wiring` | makes the stages of the order path, and their threads |
 //! | `cluster` | the replica, which takes the sequencer's place in a cluster |
 //! | `storage`, `network`, `monitoring`, `administration` | the work beside the order path |
+//! | `shadow` | the engine that takes snapshots, in a process of its own |
 //!
 //! Stages meet only here. The placement decides on which thread each stage runs; it does not
 //! influence the event log.
@@ -20,6 +21,7 @@ mod monitoring;
 mod network;
 mod periodic;
 mod services;
+pub mod shadow;
 mod startup;
 mod storage;
 #[cfg(test)]

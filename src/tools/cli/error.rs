@@ -96,6 +96,9 @@ pub enum CliError {
     /// The node.
     #[error(transparent)]
     Node(#[from] rialto_node::NodeError),
+    /// The shadow engine has failed.
+    #[error(transparent)]
+    Shadow(#[from] rialto_node::shadow::ShadowError),
     /// Restoring an engine.
     #[error(transparent)]
     Restart(#[from] rialto_restart::RestartError),

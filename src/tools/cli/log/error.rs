@@ -5,6 +5,7 @@ use std::path::PathBuf;
 use rialto_engine::CommandError;
 use rialto_event_store::difference::Difference;
 use rialto_event_store::{LogKind, fields};
+use rialto_node::shadow::NoLimits;
 use rialto_protocol::types::{FrameError, Position, RecordError};
 
 /// Why a subcommand of `rialto log` failed, except for errors of the log itself.
@@ -103,24 +104,8 @@ pub enum LogError {
         first: u64,
     },
     /// The log does not have the limits from which an engine is made.
-    #[error(
-       "{path}: the log does not begin with the exchange's limits, which the engine needs: it was \
-         written by another version, or its node stopped right after the first \
-         start", path = .0.display()
-    )]
-    NoLimits(PathBuf),
-    /// The node whose log was followed died.
-    #[error(
-       "{path}: the node died and no longer writes to the log; all commands up to {last} were \
-         applied (start the node again, or use --wait to follow across \
-         restarts)", path = .path.display()
-    )]
-    WriterDied {
-        /// The log.
-        path: PathBuf,
-        /// Sequence of the log's last command.
-        last: u64,
-    },
+    #[error(transparent)]
+    NoLimits(#[from] NoLimits),
     /// The engine cannot apply a command.
     #[error(transparent)]
     Command(#[from] CommandError),

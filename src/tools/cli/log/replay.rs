@@ -9,13 +9,14 @@ use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
 use rialto_admin::units;
-use rialto_config::secrets;
-use rialto_engine::{ApplyError, Engine, IndexSeed};
+use rialto_engine::{ApplyError, Engine};
 use rialto_event_store::difference::first_difference;
 use rialto_event_store::{Frame, LogKind};
+use rialto_node::shadow::NoLimits;
 use rialto_node::{per_second, venue_limits};
 use rialto_protocol::types::event::StateConfirmed;
 use rialto_protocol::types::{FrameHeader, FrameSink, Line, Nanos, Record, split_record};
+use rialto_restart::index_seed;
 use rialto_runtime::sys::cpu_time::thread_cpu_time;
 use serde_json::{Value, json};
 
@@ -115,10 +116,8 @@ fn replay(directory: &Path, events: Option<&Path>, to: Option<u64>) -> Result<Re
         return Err(LogError::BeginsLate { path: directory.to_owned(), first }.into());
     }
     let limits = venue_limits(&mut commands.reader())?;
-    let limits = limits.ok_or_else(|| LogError::NoLimits(directory.to_owned()))?;
-    let mut seed = [0; IndexSeed::BYTES];
-    secrets::random(&mut seed)?;
-    let mut engine = Engine::new(&limits, IndexSeed::new(seed));
+    let limits = limits.ok_or_else(|| LogError::from(NoLimits(directory.to_owned())))?;
+    let mut engine = Engine::new(&limits, index_seed()?);
 
     let (start, cpu_start) = (Instant::now(), thread_cpu_time());
     let confirmed = Confirmed::default();
