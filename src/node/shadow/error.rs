@@ -3,7 +3,6 @@
 use std::io;
 use std::path::PathBuf;
 
-use rialto_config::ConfigError;
 use rialto_engine::CommandError;
 use rialto_event_store::{SnapshotFileError, StoreError};
 use rialto_restart::RestartError;
@@ -42,8 +41,6 @@ pub enum ShadowError {
     Store(#[from] StoreError),
     #[error(transparent)]
     Snapshot(#[from] SnapshotFileError),
-    #[error(transparent)]
-    Config(#[from] ConfigError),
     #[error(transparent)]
     Io(#[from] io::Error),
 }

@@ -9,7 +9,7 @@ use rialto_runtime::agent::Idle;
 
 use super::*;
 
-pub(crate) const EXAMPLE: &str = include_str!("../../hwconfig/demo.toml");
+pub(crate) const EXAMPLE: &str = include_str!("../../../hwconfig/demo.toml");
 
 pub(crate) const MINIMAL: &str = r#"
     [node]

@@ -15,7 +15,7 @@ use super::*;
 mod listing;
 mod merge;
 
-const EXAMPLE: &str = include_str!("../../../../hwconfig/market-small.toml");
+const EXAMPLE: &str = include_str!("../../../../../hwconfig/market-small.toml");
 const KEY: ClusterKey = ClusterKey::new([1; 32]);
 
 fn market(text: &str) -> Market {

@@ -3,7 +3,7 @@
 
 mod clients;
 #[expect(dead_code, reason = "its `main` reads the command line")]
-#[path = "../../examples/aeron_feed.rs"]
+#[path = "../../../examples/aeron_feed.rs"]
 mod example;
 mod venue;
 
