@@ -5,12 +5,12 @@ use std::time::{Duration, Instant};
 use foldhash::HashMap;
 use rialto_protocol::types::{AccountId, Nanos, PortName, Side, Symbol, UserRefNum};
 
-use super::event::Answer;
 use super::lockstep::{HEADER_BYTES, Item};
-use super::orders::Name;
-use super::port::{POLL, Port};
-use super::settings::CredentialsFile;
 use super::{ClientError, Event, Settings};
+use crate::strategy::event::Answer;
+use crate::strategy::orders::Name;
+use crate::strategy::port::{POLL, Port};
+use crate::strategy::settings::CredentialsFile;
 
 /// Reads the copies of the whole day, each once and in order, also across a failover.
 #[derive(Debug)]

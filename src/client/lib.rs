@@ -7,58 +7,45 @@
 mod addresses;
 #[cfg(feature = "aeron")]
 mod aeron;
-mod backlog;
 mod book_builder;
-mod books;
-mod clock;
 mod drop_copy;
 mod error;
-mod event;
 mod failover;
 mod feed;
-mod live;
 #[doc(hidden)]
 pub mod lockstep;
-mod orders;
-mod port;
 mod recovery;
-mod requests;
 mod retransmission;
-mod scale;
 mod session;
-mod settings;
 mod snapshot;
 mod soup_client;
 mod soup_session;
 #[doc(hidden)]
 pub mod source;
-mod subscription;
-mod terms;
-mod turns;
+mod strategy;
 mod ufo_client;
 mod ufo_socket;
-mod unanswered;
 mod venue;
 
 pub use addresses::{AddressError, Addresses};
 #[cfg(feature = "aeron")]
 pub use aeron::{AeronFeed, AeronNotice};
 pub use book_builder::BookBuilder;
-pub use books::{Book, Level};
 pub use drop_copy::{Copied, CopiedOrder, DropCopy};
 pub use error::ClientError;
-pub use event::{Acceptance, Event, FeedMessage, Fill, Update};
 pub use feed::{FeedCounters, FeedItem, FeedOrder, FeedSocket};
-pub use orders::Order;
 pub use recovery::FeedRecovery;
-pub use requests::{NewOrder, Replacement, Selection};
 #[doc(hidden)]
 pub use session::Heard;
 pub use session::{Incoming, Protocol, SessionClient};
-pub use settings::Settings;
 pub use snapshot::{SnapshotEnd, read_snapshot};
 pub use soup_client::{Credentials, SoupClient};
+pub use strategy::books::{Book, Level};
+pub use strategy::event::{Acceptance, Event, FeedMessage, Fill, Update};
+pub use strategy::orders::Order;
+pub use strategy::requests::{NewOrder, Replacement, Selection};
+pub use strategy::settings::Settings;
 #[doc(hidden)]
-pub use terms::Terms;
+pub use strategy::terms::Terms;
 pub use ufo_client::UfoClient;
 pub use venue::Venue;

@@ -12,7 +12,7 @@ use rialto_protocol::types::{Epoch, PortName, SessionId};
 use rialto_protocol::wire::inquiry::{Answer, Question};
 use rialto_protocol::wire::soup;
 use rialto_protocol::wire::soup::{LoginAccepted, LoginRequest, Packet};
-use rialto_runtime::sys::wait;
+use rialto_runtime::sys::network::wait;
 
 use super::ClientError;
 

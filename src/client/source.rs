@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 use rialto_protocol::types::{Nanos, SessionId, SystemCode};
 use rialto_protocol::wire::itch::Message;
 use rialto_protocol::wire::mold::PACKET_BYTES_MAX;
-use rialto_runtime::sys::wait;
+use rialto_runtime::sys::network::wait;
 
 use super::retransmission::Retransmission;
 use super::snapshot::read_any_snapshot;

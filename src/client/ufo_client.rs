@@ -14,7 +14,7 @@ use rialto_protocol::wire::ufo::{
     Downstream, LOG_IN_AGAIN, LOGOFF_REQUEST, LoginAccepted, LoginRequest, PACKET_BYTES_MAX,
     RetransmissionRequest, SESSION_ENDED, Upstream,
 };
-use rialto_runtime::sys::wait;
+use rialto_runtime::sys::network::wait;
 
 use super::failover::{SEARCH_TIME_MAX, SILENCE_MAX, no_leader, session_to_resume};
 use super::ufo_socket::{Datagram, UfoSocket};

@@ -3,7 +3,7 @@
 use std::io;
 use std::path::{Path, PathBuf};
 
-use rialto_runtime::sys::file::{is_in_memory, is_volatile};
+use rialto_runtime::sys::disk::file::{is_in_memory, is_volatile};
 
 use super::logs::HOT_DIRECTORY;
 use super::{Config, Durability};

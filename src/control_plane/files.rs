@@ -7,8 +7,8 @@ use std::path::{Path, PathBuf};
 
 use rialto_config::Config;
 use rialto_config::venue::Program;
-use rialto_runtime::sys::atomic_file::{OWNER_ONLY, replace_with, unfinished_of_process};
-use rialto_runtime::sys::file::create_directory;
+use rialto_runtime::sys::disk::atomic_file::{OWNER_ONLY, replace_with, unfinished_of_process};
+use rialto_runtime::sys::disk::file::create_directory;
 use rialto_runtime::sys::owner::become_owner;
 use rialto_runtime::sys::process::keep_files_private;
 use tracing::warn;

@@ -15,7 +15,7 @@ use rialto_config::{Config, ConfigError};
 use rialto_event_store::Identity;
 use rialto_protocol::types::Line;
 use rialto_runtime::agent::real_time;
-use rialto_runtime::sys::file::sync_name;
+use rialto_runtime::sys::disk::file::sync_name;
 use rialto_text::hex;
 use serde_json::json;
 use sha2::{Digest as _, Sha256};

@@ -11,9 +11,9 @@ use rialto_config::market::Market;
 use rialto_config::venue::{HOST_FILE, Host};
 use rialto_config::{CONFIG_VARIABLE, Config, PACKAGE_CONFIG};
 use rialto_net::ipv4::Ipv4Network;
-use rialto_runtime::sys::atomic_file::replace;
-use rialto_runtime::sys::file::{create_directory_with, sync_name};
-use rialto_runtime::sys::interface::{InterfaceAddress, links};
+use rialto_runtime::sys::disk::atomic_file::replace;
+use rialto_runtime::sys::disk::file::{create_directory_with, sync_name};
+use rialto_runtime::sys::network::interface::{InterfaceAddress, links};
 use rialto_runtime::sys::owner::{become_owner, is_root};
 
 /// The data of a host that runs the shipped service, and the user who runs it.

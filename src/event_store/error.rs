@@ -8,7 +8,7 @@ use std::io;
 use std::path::{Path, PathBuf};
 
 use rialto_protocol::types::{FrameError, Position};
-use rialto_runtime::sys::file;
+use rialto_runtime::sys::disk::file;
 
 use crate::JournalFault;
 use crate::log::segment::{LogKind, SEGMENT_BYTES_MAX, SEGMENT_BYTES_MIN};

@@ -16,7 +16,7 @@ use rialto_protocol::types::{
     FRAME_PAYLOAD_LINES_MAX, FrameChain, FrameHeader, LINE_BYTES, Line, Position, RecordError,
     chain_hash, split_record,
 };
-use rialto_runtime::sys::file::DirectoryLock;
+use rialto_runtime::sys::disk::file::DirectoryLock;
 use rialto_runtime::sys::log_memory::LogMemory;
 
 use crate::integrity::recovery::{expectation_by_journal, find_end};

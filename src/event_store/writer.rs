@@ -15,12 +15,12 @@ use rialto_protocol::types::{
     Cause, FRAME_BYTES_MAX, FRAME_PAYLOAD_LINES_MAX, FrameChain, FrameHeader, FrameKind, FrameSink,
     LINE_BYTES, Line, Position, chain_hash,
 };
-use rialto_runtime::sys::file::DirectoryLock;
+use rialto_runtime::sys::disk::file::DirectoryLock;
+use rialto_runtime::sys::disk::{file, sectors};
 use rialto_runtime::sys::log_memory::{
     AppendedLines, HotPlace, HotSegments, LogWriter, Pace, Segment, segment_path,
 };
 use rialto_runtime::sys::log_positions::{POSITIONS_BYTES, POSITIONS_FILE, committed_in_this_boot};
-use rialto_runtime::sys::{file, sectors};
 use tracing::warn;
 use zerocopy::{FromBytes, IntoBytes};
 

@@ -17,8 +17,8 @@ use tracing::info;
 
 use super::GatewayCounters;
 use super::core::Core;
-use super::feed::{FeedFirstGate, FeedRelay};
-use super::sampler::Sampler;
+use crate::monitoring::sampler::Sampler;
+use crate::output::feed::{FeedFirstGate, FeedRelay};
 
 /// Event frames read in one duty cycle.
 const FRAMES_PER_CYCLE_MAX: usize = 8;

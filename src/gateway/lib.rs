@@ -10,69 +10,41 @@
 //! | subject | modules |
 //! |---|---|
 //! | the stage | `open` builds it, `agent` runs it, `core` has its state, `leadership` its phase |
-//! | an order's way in | `intake` or `datagrams`, `arrivals`, [`session`], `inbound`, `window` |
-//! | an answer's way out | `feed`, `tail`, `outbound`, `socket` |
-//! | missed messages | `catch_up`, `replay`, `history` |
-//! | ports and sessions | `ports`, `tokens`, `connection`, `peers`, `inquiries` |
-//! | logins | `logins`, `login_guard`, `refusal`, `strangers` |
-//! | fairness and limits | `merge`, `throttle`, `stopped` |
-//! | monitoring | `traces`, `sampler`, `operators`, `log_limits` |
+//! | ports, logins and sessions | [`sessions`] |
+//! | an order's way in | `input` |
+//! | an answer's way out | `output` |
+//! | latencies, samples and the log | `monitoring` |
 
 mod agent;
-mod arrivals;
-mod catch_up;
-mod claims;
-mod connection;
 mod core;
-mod datagrams;
-mod feed;
-mod history;
-mod inbound;
-mod inquiries;
-mod intake;
+mod input;
 mod leadership;
-mod log_limits;
-mod login_guard;
-mod logins;
-mod merge;
+mod monitoring;
 mod open;
-mod operators;
-mod outbound;
-mod peers;
-mod ports;
-mod refusal;
-mod replay;
-mod sampler;
-pub mod session;
-mod socket;
-mod stopped;
-mod strangers;
-mod tail;
-mod throttle;
-mod tokens;
-mod traces;
-mod window;
+mod output;
+pub mod sessions;
 
 pub use agent::Gateway;
-pub use inbound::{Market, Origin, command_of};
-pub use merge::MergePosition;
+pub use input::inbound::{Market, Origin, command_of};
+pub use input::merge::MergePosition;
+pub use monitoring::sampler::Samples;
+pub use monitoring::traces::{Times, Traces};
 pub use open::{GatewayParts, OldEventsReader, OpenError};
 use rialto_net::PortNetworks;
 use rialto_protocol::types::{ClusterKey, PortKind, Position, SessionId};
 use rialto_runtime::agent::{ReadyFlag, Watch};
 use rialto_runtime::counters::counter_set;
-pub use sampler::Samples;
-pub use tokens::TOKENS_BYTES_MAX;
-pub use traces::{Times, Traces};
+pub use sessions::tokens::TOKENS_BYTES_MAX;
 
 /// The most memory that a session takes besides its connection and the tokens of an OUCH 4.2 port:
 /// its state, its port's state, and positions of messages in the event log. Those are the
 /// checkpoints of a day and the messages that the session still has to get, the next of them as
 /// copies.
-pub const SESSION_BYTES_MAX: usize = size_of::<Option<connection::ClientConnection>>()
-    + size_of::<ports::Port>()
-    + size_of::<Position>() * (ports::CHECKPOINTS_PREPARED + ports::CHECKPOINT_INTERVAL as usize)
-    + size_of::<replay::Message>() * replay::COPIES_MAX
+pub const SESSION_BYTES_MAX: usize = size_of::<Option<sessions::connection::ClientConnection>>()
+    + size_of::<sessions::ports::Port>()
+    + size_of::<Position>()
+        * (sessions::ports::CHECKPOINTS_PREPARED + sessions::ports::CHECKPOINT_INTERVAL as usize)
+    + size_of::<output::replay::Message>() * output::replay::COPIES_MAX
     + LISTED_BYTES;
 /// A session's entries in growing lists: slots, timers and queues.
 const LISTED_BYTES: usize = 1_024;

@@ -11,13 +11,13 @@ use rialto_runtime::counters::CounterBlock;
 use rialto_runtime::ring;
 
 use super::core::{Core, Day, PastDay};
-use super::feed::{FeedFirstGate, FeedRelay};
-use super::merge::{Merge, MergePosition};
-use super::ports::Ports;
-use super::sampler::{Sampler, Samples};
-use super::tail::follows_loss;
-use super::window::Window;
 use super::{Gateway, GatewayConfig};
+use crate::input::merge::{Merge, MergePosition};
+use crate::input::window::Window;
+use crate::monitoring::sampler::{Sampler, Samples};
+use crate::output::feed::{FeedFirstGate, FeedRelay};
+use crate::output::tail::follows_loss;
+use crate::sessions::ports::Ports;
 
 /// All that a gateway needs; see [`Gateway::open`].
 #[derive(Debug)]

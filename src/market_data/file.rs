@@ -13,7 +13,7 @@ use rialto_protocol::types::event::{Event, EventHeader};
 use rialto_protocol::types::{Nanos, SessionId};
 use rialto_protocol::wire::itch::Header;
 use rialto_protocol::wire::mold::{PacketBuilder, end_of_session};
-use rialto_runtime::sys::file::sync_output;
+use rialto_runtime::sys::disk::file::sync_output;
 use zerocopy::FromBytes as _;
 
 use crate::messages::Messages;

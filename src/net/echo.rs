@@ -11,7 +11,7 @@ use std::time::Instant;
 use std::{fmt, io};
 
 use rialto_protocol::types::Nanos;
-use rialto_runtime::sys::tcp::TcpInfo;
+use rialto_runtime::sys::network::tcp::TcpInfo;
 
 use super::inbox::Inbox;
 use super::{Arrival, ConnectionId, DATAGRAM_BYTES_MAX, NetEvent, TimestampSource, Transport};

@@ -54,7 +54,7 @@ pub use limits::recent::Recent;
 pub use packets::{arp, ethernet, igmp, ipv4, tcp, udp};
 pub use probes::Probes;
 use rialto_protocol::types::Nanos;
-use rialto_runtime::sys::tcp::TcpInfo;
+use rialto_runtime::sys::network::tcp::TcpInfo;
 pub use stack::{
     ClientConnection, ClientHost, Counters as StackCounters, Stack, StackConfig, StackError,
 };

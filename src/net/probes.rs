@@ -7,7 +7,7 @@
 use std::sync::atomic::AtomicU64;
 use std::sync::atomic::Ordering::Relaxed;
 
-use rialto_runtime::sys::frame_filter::{Destination, FrameFilter, Pattern};
+use rialto_runtime::sys::network::frame_filter::{Destination, FrameFilter, Pattern};
 
 use crate::ethernet::{EthernetHeader, MacAddress};
 

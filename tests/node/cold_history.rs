@@ -2,7 +2,7 @@
 
 use std::fs::{self, File};
 
-use rialto::sys::file::drop_cached;
+use rialto::sys::disk::file::drop_cached;
 use rialto_harness::{Broker, Logs, Node, Setup, wait_for};
 
 /// How often the node's threads with this name have waited for the disk.

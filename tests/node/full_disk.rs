@@ -6,7 +6,7 @@ use std::io::Write as _;
 use std::path::PathBuf;
 use std::process::Command;
 
-use rialto::sys::file::used_percent;
+use rialto::sys::disk::file::used_percent;
 use rialto::types::SessionId;
 use rialto_harness::{
     Broker, Caller, FAILOVER_MS, Logs, Node, Running, Setup, Small, eventually, rialto,

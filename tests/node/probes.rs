@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use rialto::net::Probes;
 use rialto::net::ethernet::MacAddress;
-use rialto::sys::interface::Interface;
+use rialto::sys::network::interface::Interface;
 use rialto::types::SessionId;
 use rialto_harness::{Broker, Node, eventually, must_say, succeeds, wait_for};
 

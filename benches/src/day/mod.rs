@@ -29,7 +29,7 @@ mod venue;
 use std::error::Error;
 use std::path::Path;
 
-use rialto_runtime::sys::file::{free_bytes, is_volatile};
+use rialto_runtime::sys::disk::file::{free_bytes, is_volatile};
 use serde_json::json;
 
 pub(crate) use self::args::Args;

@@ -9,8 +9,8 @@ use std::time::{Duration, Instant};
 use foldhash::HashMap;
 use rialto::client::{FeedItem, FeedOrder};
 use rialto_harness::Venue;
-use rialto_runtime::sys::epoll::Epoll;
-use rialto_runtime::sys::wait::readable;
+use rialto_runtime::sys::network::epoll::Epoll;
+use rialto_runtime::sys::network::wait::readable;
 
 use super::args::Backend;
 use super::brokers::{IN_FLIGHT_MAX, log_in};

@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
 use rialto::event_store::{Durability, Journal, JournalOptions, LogKind, Options, Writer};
-use rialto::sys::file::{allocate, is_volatile};
+use rialto::sys::disk::file::{allocate, is_volatile};
 use rialto::types::{FRAME_COMMANDS_MAX, Line};
 
 use super::append::{append, pool};

@@ -6,7 +6,7 @@ use std::net::{Ipv4Addr, SocketAddrV4, TcpStream, UdpSocket};
 use std::time::{Duration, Instant};
 
 use rialto::client::ClientError;
-use rialto::sys::wait::readable;
+use rialto::sys::network::wait::readable;
 use socket2::{Domain, Socket, Type};
 
 use super::client::ANSWER_MAX;

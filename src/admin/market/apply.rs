@@ -14,7 +14,7 @@ use rialto_control_plane::market::{self as host, learn_trades, read_defined};
 use rialto_protocol::types::SessionId;
 use rialto_restart::current_state;
 use rialto_runtime::agent::real_time;
-use rialto_runtime::sys::file::sync_output;
+use rialto_runtime::sys::disk::file::sync_output;
 
 use super::actions::split_warnings;
 use super::calendar;

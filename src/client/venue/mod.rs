@@ -13,16 +13,16 @@ use std::time::Duration;
 
 use rialto_protocol::types::{Nanos, Symbol, UserRefNum};
 
-use super::books::Books;
-use super::event::Answer;
-use super::live::Live;
 use super::lockstep::{END, FEED, HEADER_BYTES, Item, OUCH, TIME};
-use super::orders::{Name, Orders};
-use super::port::{MARKED, Port, warn};
-use super::scale::Scale;
-use super::settings::CredentialsFile;
-use super::turns::Turns;
 use super::{Book, ClientError, Event, FeedMessage, Order, Settings, Update};
+use crate::strategy::books::Books;
+use crate::strategy::event::Answer;
+use crate::strategy::live::Live;
+use crate::strategy::orders::{Name, Orders};
+use crate::strategy::port::{MARKED, Port, warn};
+use crate::strategy::scale::Scale;
+use crate::strategy::settings::CredentialsFile;
+use crate::strategy::turns::Turns;
 
 /// The exchange as a strategy sees it. `examples/market_maker.rs` uses it.
 ///

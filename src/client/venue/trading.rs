@@ -7,8 +7,8 @@ use rialto_protocol::wire::ouch::{
 };
 
 use super::{Link, Venue};
-use crate::orders::{Chain, Name};
-use crate::scale::Scale;
+use crate::strategy::orders::{Chain, Name};
+use crate::strategy::scale::Scale;
 use crate::{ClientError, NewOrder, Replacement, Selection};
 
 impl Venue {

@@ -7,8 +7,8 @@ use std::mem::ManuallyDrop;
 use std::path::{Path, PathBuf};
 
 use rialto_protocol::types::{ClusterKey, PortName, PortSecret};
-use rialto_runtime::sys::atomic_file::{OWNER_ONLY, replace};
-use rialto_runtime::sys::file;
+use rialto_runtime::sys::disk::atomic_file::{OWNER_ONLY, replace};
+use rialto_runtime::sys::disk::file;
 use rialto_text::hex;
 
 pub use self::key_file::KeyFile;

@@ -18,7 +18,7 @@ use group::{Group, Reception, Signal};
 pub use reassembly::{KEPT_MESSAGES_MAX, Reassembly, ReassemblyCounters};
 use rialto_protocol::types::Nanos;
 use rialto_runtime::agent::wake;
-use rialto_runtime::sys::datagrams::Received;
+use rialto_runtime::sys::network::datagrams::Received;
 pub use sockets::Sockets;
 pub use wire::{Batch, Loss, Wire};
 

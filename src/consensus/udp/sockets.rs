@@ -5,7 +5,7 @@ use std::io::{self, ErrorKind};
 use std::net::{SocketAddr, SocketAddrV4, UdpSocket};
 
 use rialto_runtime::agent::wake;
-use rialto_runtime::sys::datagrams::{self, BATCH_MAX, PAYLOAD_BYTES_MAX, Received};
+use rialto_runtime::sys::network::datagrams::{self, BATCH_MAX, PAYLOAD_BYTES_MAX, Received};
 use socket2::{Domain, SockFilter, SockRef, Socket, Type};
 use tracing::warn;
 

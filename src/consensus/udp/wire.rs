@@ -5,7 +5,7 @@ use std::net::SocketAddrV4;
 use std::ops::Range;
 
 use rialto_protocol::types::Nanos;
-use rialto_runtime::sys::datagrams::Received;
+use rialto_runtime::sys::network::datagrams::Received;
 
 use super::{FRAGMENT_HEADER_BYTES, Fragment};
 use crate::MESSAGE_BYTES_MAX;

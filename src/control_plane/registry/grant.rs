@@ -17,7 +17,7 @@ use rialto_config::secrets::{KeyFile, write_private};
 use rialto_protocol::types::{ClusterKey, KeyId, OwnPort, PortName, PortSecret, SessionId, Table};
 use rialto_protocol::wire::soup::LoginReject;
 use rialto_runtime::sync::lock;
-use rialto_runtime::sys::file::create_directory;
+use rialto_runtime::sys::disk::file::create_directory;
 use ring::rand::{SystemRandom, generate};
 use serde::{Deserialize, Serialize};
 use tracing::warn;

@@ -10,7 +10,7 @@ use std::sync::mpsc::{Receiver, RecvTimeoutError, sync_channel};
 use std::time::Duration;
 use std::{fs, io, thread};
 
-use rialto_runtime::sys::file::{create_directory, mount_id};
+use rialto_runtime::sys::disk::file::{create_directory, mount_id};
 use tracing::warn;
 
 const STORAGE_TIMEOUT: Duration = Duration::from_secs(5);

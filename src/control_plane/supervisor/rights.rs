@@ -8,7 +8,7 @@ use std::{env, fs, io};
 
 use rialto_config::Config;
 use rialto_config::venue::{Program, Venue};
-use rialto_runtime::sys::file::create_directory;
+use rialto_runtime::sys::disk::file::create_directory;
 use rialto_runtime::sys::log_positions::HOT_LINK;
 use tracing::warn;
 

@@ -16,11 +16,11 @@ use rialto_protocol::types::{
 };
 use serde::{Deserialize, Serialize};
 
-use super::actions::Actions;
+use super::admission::short_sales::ShortLimits;
 use super::carried_numbers::CarriedNumbers;
 use super::firm_activity::FirmActivity;
+use super::instruments::actions::Actions;
 use super::references::References;
-use super::short_sales::ShortLimits;
 use super::table::{is_name, name_key};
 use super::wallet::Activity;
 use super::{

@@ -9,9 +9,10 @@ use rialto_protocol::types::command::{Calendar, CommandHeader, Halt, PriceBand, 
 use rialto_protocol::types::{InstrumentId, Line, Nanos, OrderRef, Price, Record, Symbol};
 use zerocopy::FromZeros as _;
 
-use super::render::decimal;
+use super::notation::render::decimal;
+use super::notation::script;
 use super::world::World;
-use super::{feed, invariants, replay, script};
+use super::{feed, invariants, replay};
 use crate::matching::{BookSide, Section};
 
 const ACME: InstrumentId = InstrumentId(1);

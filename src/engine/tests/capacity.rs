@@ -4,8 +4,9 @@ use rialto_protocol::types::command::NewOrder;
 use rialto_protocol::types::{Price, Quantity, Symbol, UserRefNum};
 use zerocopy::FromZeros;
 
+use super::invariants;
+use super::notation::script;
 use super::world::{SEED, SEGMENT_BYTES, World};
-use super::{invariants, script};
 use crate::order_manager::FILLS_MAX;
 use crate::{Capacity, Engine, FrameList};
 

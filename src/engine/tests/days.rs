@@ -13,8 +13,8 @@ use proptest::prelude::*;
 use rialto_event_store::{LogKind, Options, Reader, Writer};
 use rialto_protocol::types::Nanos;
 
+use super::notation::script;
 use super::oracle::{line, steps};
-use super::script;
 use super::world::{SEGMENT_BYTES, World};
 use crate::{Engine, FrameList};
 

@@ -9,9 +9,10 @@ use rialto_protocol::types::command::{
 };
 use rialto_protocol::types::{AccountId, ClientOrderId, FirmCode, Line, Nanos, Record, Suspension};
 
+use super::notation::script;
 use super::replay::replay;
 use super::world::World;
-use super::{fuzz, invariants, script};
+use super::{fuzz, invariants};
 use crate::{EngineCounters, VERSION_MAX};
 
 /// A market with resting orders and trades.

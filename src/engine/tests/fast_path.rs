@@ -4,8 +4,8 @@ use proptest::prelude::*;
 
 use super::fuzz::{corpus, is_applied, mutant, owners};
 use super::naive::LISTINGS;
+use super::notation::script;
 use super::oracle::{line, steps};
-use super::script;
 use super::world::{SEED, SEGMENT_BYTES, World};
 use crate::{Capacity, Engine, FrameList};
 

@@ -9,8 +9,8 @@ use rialto_protocol::types::event::{Event, EventHeader};
 use rialto_protocol::wire::itch;
 use rialto_protocol::wire::itch::{Listing, Message};
 
+use super::notation::script;
 use super::oracle::{line, steps};
-use super::script;
 use super::world::World;
 use crate::FrameList;
 use crate::matching::BookSide;

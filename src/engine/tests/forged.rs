@@ -1,7 +1,7 @@
 //! A snapshot's checksum does not prove that its numbers are in range. Each of them is replaced by
 //! extreme ones here, and an engine that accepts the result must get through a further day.
 
-use super::script;
+use super::notation::script;
 use super::snapshot::SMALL;
 use super::world::{SEED, SEGMENT_BYTES, World};
 use crate::{Engine, FrameList};

@@ -9,8 +9,9 @@ use rialto_protocol::types::command::{
 use rialto_protocol::types::{Line, Record, TradeTerms, UserRefNum};
 use zerocopy::FromBytes;
 
+use super::invariants;
+use super::notation::{busts, script};
 use super::world::World;
-use super::{busts, invariants, script};
 use crate::{ApplyError, VERSION_MAX};
 
 /// A command of the corpus with the changes to its bytes.

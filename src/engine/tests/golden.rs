@@ -20,7 +20,7 @@ use rialto_protocol::types::command::{Command, Identity};
 use twox_hash::XxHash3_64;
 use zerocopy::IntoBytes as _;
 
-use super::script;
+use super::notation::script;
 use super::version::VERSION_RELEASED;
 use super::world::World;
 use crate::{FrameList, VERSION_MAX};

@@ -8,7 +8,7 @@ use rialto_protocol::types::{Price, Quantity, Symbol, UserRefNum};
 use rialto_runtime::agent::Agent as _;
 use zerocopy::FromZeros;
 
-use super::script;
+use super::notation::script;
 use super::world::{SEED, SEGMENT_BYTES, World};
 use crate::order_manager::Filter;
 use crate::{Capacity, Engine, EngineAgent, EngineParts, RecoveredEngine, RecoveryParts};

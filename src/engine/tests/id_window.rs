@@ -2,7 +2,7 @@
 
 use proptest::prelude::*;
 
-use super::script;
+use super::notation::script;
 use super::world::{SEED, SEGMENT_BYTES, World};
 use crate::{Capacity, Engine};
 

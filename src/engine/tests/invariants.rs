@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use rialto_protocol::types::{CurrencyId, InstrumentId, Phase, notional};
 
-use super::busts;
+use super::notation::busts;
 use super::world::World;
 use crate::matching::{BookSide, Section, ladders};
 use crate::order_manager::{Asset, Balance, OrderManager};

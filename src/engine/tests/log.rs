@@ -13,7 +13,7 @@ use rialto_protocol::types::{
 };
 use zerocopy::FromZeros;
 
-use super::script;
+use super::notation::script;
 use super::world::{OPENING, SEED, SEGMENT_BYTES, World};
 use crate::{ApplyError, Capacity, CommandError, CommandFrames, Engine, FrameList};
 

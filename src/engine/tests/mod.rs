@@ -6,14 +6,10 @@
 #![allow(clippy::unwrap_used, reason = "these are tests, their helpers too")]
 #![cfg_attr(not(test), allow(dead_code, unused_imports, reason = "built without the tests"))]
 
-mod actions;
 #[cfg(test)]
 mod auctions;
-mod busts;
 #[cfg(test)]
 mod capacity;
-mod changes;
-mod conditions;
 pub mod days;
 #[cfg(test)]
 mod every_field;
@@ -32,23 +28,17 @@ mod hostile;
 #[cfg(test)]
 mod id_window;
 mod invariants;
-mod listing;
 #[cfg(test)]
 mod log;
 mod naive;
+mod notation;
 mod oracle;
 #[cfg(test)]
 mod outcomes;
-mod phases;
 #[cfg(test)]
 mod protection;
-mod registry;
-mod render;
-mod render_orders;
 #[cfg(test)]
 mod replay;
-mod risk;
-mod script;
 #[cfg(test)]
 mod snapshot;
 #[cfg(test)]

@@ -2,8 +2,9 @@
 
 use rialto_protocol::types::event::Event;
 
+use super::invariants;
+use super::notation::script;
 use super::world::{SEED, World};
-use super::{invariants, script};
 use crate::Engine;
 
 /// Account 3 buys the shares that it then offers.

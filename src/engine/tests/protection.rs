@@ -4,9 +4,10 @@ use proptest::prelude::*;
 use rialto_protocol::types::Price;
 use rialto_protocol::types::event::Event;
 
+use super::invariants;
+use super::notation::script;
 use super::version::to;
 use super::world::{SEED, World};
-use super::{invariants, script};
 use crate::Engine;
 
 fn run(world: &mut World, lines: &str) -> Vec<String> {

@@ -4,8 +4,8 @@ use proptest::prelude::*;
 use rialto_protocol::types::event::EventHeader;
 use rialto_protocol::types::{FRAME_COMMANDS_MAX, Line, Nanos};
 
+use super::notation::script;
 use super::oracle::{line, steps};
-use super::script;
 use super::world::{SEGMENT_BYTES, World};
 use crate::{Capacity, CommandFrames, Engine, FrameList, IndexSeed};
 

@@ -8,8 +8,8 @@ use proptest::prelude::*;
 use rialto_protocol::types::{Nanos, SnapshotError, SnapshotWriter};
 
 use super::fuzz::{corpus, is_applied, mutant, owners};
+use super::notation::script;
 use super::oracle::{line, steps};
-use super::script;
 use super::version::VERSION_RELEASED;
 use super::world::{SEGMENT_BYTES, World};
 use crate::{

@@ -5,8 +5,8 @@ use rialto_protocol::types::command::{CommandHeader, StateHash, Tick};
 use rialto_protocol::types::{FRAME_COMMANDS_MAX, Nanos, Record};
 use zerocopy::FromZeros;
 
+use super::notation::script;
 use super::replay::replay;
-use super::script;
 use super::world::World;
 use crate::{ApplyError, CommandError, SAMPLE_INTERVAL, StateSample};
 

@@ -5,7 +5,7 @@ use rialto_protocol::types::command::{ActivateVersion, CommandHeader, Identity};
 use rialto_protocol::types::{ClientOrderId, Nanos, RecordError};
 use zerocopy::FromZeros as _;
 
-use super::script;
+use super::notation::script;
 use super::world::{self, World};
 use crate::{ApplyError, CommandError, Engine, SNAPSHOT_FORMAT, VERSION_MAX};
 

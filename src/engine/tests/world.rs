@@ -8,8 +8,8 @@ use rialto_protocol::types::{AccountId, Epoch, Line, Nanos, OrderRef, PortId, Po
 use zerocopy::FromZeros as _;
 
 use super::naive::{LISTINGS, RULES};
-use super::render::{decimal, render};
-use super::script;
+use super::notation::render::{decimal, render};
+use super::notation::script;
 use crate::{Capacity, CommandFrames, Engine, FrameList, IndexSeed, VERSION_MAX};
 
 /// 2026-03-02 14:30 UTC.

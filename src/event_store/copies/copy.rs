@@ -7,9 +7,9 @@ use std::os::unix::fs::FileExt as _;
 use std::path::{Path, PathBuf};
 
 use rialto_protocol::types::{FrameChain, Line, Position, stored};
-use rialto_runtime::sys::file::{allocate, create_directory, sync_directory};
+use rialto_runtime::sys::disk::file::{allocate, create_directory, sync_directory};
+use rialto_runtime::sys::disk::sectors::{self, BLOCK_BYTES};
 use rialto_runtime::sys::log_memory::segment_path;
-use rialto_runtime::sys::sectors::{self, BLOCK_BYTES};
 use serde::{Deserialize, Serialize};
 
 use crate::integrity::damage::Report;

@@ -16,10 +16,10 @@ use std::time::{Duration, Instant};
 
 use rialto_protocol::types::{LINE_BYTES, Line, Position};
 use rialto_runtime::sync::lock;
-use rialto_runtime::sys::file;
+use rialto_runtime::sys::disk::file;
+use rialto_runtime::sys::disk::sectors::BLOCK_BYTES;
+use rialto_runtime::sys::disk::uncached::open_for_direct_writes;
 use rialto_runtime::sys::log_memory::{AppendedLines, LogMemory, Pace, segment_path};
-use rialto_runtime::sys::sectors::BLOCK_BYTES;
-use rialto_runtime::sys::uncached::open_for_direct_writes;
 use tracing::warn;
 use zerocopy::{FromBytes, FromZeros as _, Immutable, IntoBytes, KnownLayout};
 

@@ -7,9 +7,9 @@ use std::os::unix::fs::FileExt as _;
 use std::path::Path;
 
 use rialto_protocol::types::Position;
-use rialto_runtime::sys::file::{self, DirectoryLock};
+use rialto_runtime::sys::disk::file::{self, DirectoryLock};
+use rialto_runtime::sys::disk::sectors::{self, BLOCK_BYTES};
 use rialto_runtime::sys::log_memory::{LogMemory, segment_path};
-use rialto_runtime::sys::sectors::{self, BLOCK_BYTES};
 
 use super::behind::{PIECE_BYTES, create_if_missing, to_usize};
 use crate::log::format_of;

@@ -7,9 +7,9 @@ use std::fs::File;
 use std::path::Path;
 
 use rialto_protocol::types::Position;
-use rialto_runtime::sys::file::DirectoryLock;
+use rialto_runtime::sys::disk::file::DirectoryLock;
+use rialto_runtime::sys::disk::log_sync;
 use rialto_runtime::sys::log_memory::segment_path;
-use rialto_runtime::sys::log_sync;
 
 use crate::StoreError;
 use crate::log::{format_of, segment_numbers};

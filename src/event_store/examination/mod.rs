@@ -10,7 +10,7 @@ mod headers;
 use std::path::Path;
 
 use rialto_protocol::types::{FRAME_BYTES_MAX, FrameChain, FrameHeader, Nanos, Position};
-use rialto_runtime::sys::file::boot_id;
+use rialto_runtime::sys::disk::file::boot_id;
 use rialto_runtime::sys::log_positions::committed_in_this_boot;
 
 pub use self::finding::Finding;

@@ -10,7 +10,7 @@ use std::path::{Path, PathBuf};
 use std::thread::{self, JoinHandle};
 use std::time::SystemTime;
 
-use rialto_runtime::sys::page_cache::PageCache;
+use rialto_runtime::sys::disk::page_cache::PageCache;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use tracing::{info, warn};
@@ -184,7 +184,7 @@ mod tests {
         let checkpoint = Checkpoint::new(scratch.path().join("checkpoint"), String::new());
         checkpoint.write(&1_u8);
         assert_eq!(checkpoint.read(), Some(1_u8));
-        rialto_runtime::sys::page_cache::simulate_new_mount(scratch.path()).unwrap();
+        rialto_runtime::sys::disk::page_cache::simulate_new_mount(scratch.path()).unwrap();
         assert_eq!(checkpoint.read::<u8>(), None);
     }
 

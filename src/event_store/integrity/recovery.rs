@@ -15,9 +15,9 @@ use rialto_protocol::types::{
     FRAME_BYTES_MAX, FRAME_PAYLOAD_LINES_MAX, FrameChain, FrameError, FrameHeader, LINE_BYTES,
     Line, Position, RECORD_LINES_MAX, SEGMENT_HEADER_BYTES,
 };
-use rialto_runtime::sys::file;
+use rialto_runtime::sys::disk::file;
+use rialto_runtime::sys::disk::sectors::{Cached, is_unreadable};
 use rialto_runtime::sys::log_memory::{LogMemory, segment_path};
-use rialto_runtime::sys::sectors::{Cached, is_unreadable};
 use zerocopy::{FromBytes, transmute_ref};
 
 use crate::log::beginning::was_retired;

@@ -13,8 +13,8 @@ use std::path::{Path, PathBuf};
 use rialto_protocol::types::{
     FRAME_BYTES_MAX, FrameChain, FrameHeader, LINE_BYTES, Line, Position, SEGMENT_HEADER_BYTES,
 };
-use rialto_runtime::sys::file::DirectoryLock;
-use rialto_runtime::sys::{file, sectors};
+use rialto_runtime::sys::disk::file::DirectoryLock;
+use rialto_runtime::sys::disk::{file, sectors};
 
 use crate::integrity::recovery::{Expectation, Walk, begins_with_frame, judge_end, recover};
 use crate::log::loading::readable_runs;

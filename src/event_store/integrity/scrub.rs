@@ -11,10 +11,10 @@ use std::sync::Arc;
 
 use rialto_protocol::types::{FrameHeader, Line, Position};
 use rialto_runtime::agent::real_time;
-use rialto_runtime::sys::file;
+use rialto_runtime::sys::disk::file;
+use rialto_runtime::sys::disk::sectors::{self, Cached};
+use rialto_runtime::sys::disk::uncached::Uncached;
 use rialto_runtime::sys::log_memory::segment_path;
-use rialto_runtime::sys::sectors::{self, Cached};
-use rialto_runtime::sys::uncached::Uncached;
 use serde::{Deserialize, Serialize};
 use zerocopy::{FromZeros as _, IntoBytes as _};
 

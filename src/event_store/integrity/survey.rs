@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use rialto_protocol::types::{FrameHeader, Position};
-use rialto_runtime::sys::file::DirectoryLock;
+use rialto_runtime::sys::disk::file::DirectoryLock;
 use rialto_runtime::sys::log_memory::LogMemory;
 use rialto_runtime::sys::log_positions::committed_in_this_boot;
 

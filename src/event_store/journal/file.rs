@@ -10,9 +10,9 @@ use std::os::unix::fs::{FileExt as _, MetadataExt as _};
 use std::path::{Path, PathBuf};
 
 use rialto_protocol::types::Position;
-use rialto_runtime::sys::atomic_file::{UNRESTRICTED, replace_with};
-use rialto_runtime::sys::file;
-use rialto_runtime::sys::uncached::open_for_durable_writes;
+use rialto_runtime::sys::disk::atomic_file::{UNRESTRICTED, replace_with};
+use rialto_runtime::sys::disk::file;
+use rialto_runtime::sys::disk::uncached::open_for_durable_writes;
 use zerocopy::{FromZeros as _, IntoBytes as _};
 
 use super::format::{

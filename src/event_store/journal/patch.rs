@@ -8,9 +8,9 @@ use std::os::unix::fs::FileExt as _;
 use std::path::{Path, PathBuf};
 
 use rialto_protocol::types::{FrameChain, Position, SEGMENT_HEADER_BYTES};
-use rialto_runtime::sys::file::DirectoryLock;
+use rialto_runtime::sys::disk::file::DirectoryLock;
+use rialto_runtime::sys::disk::{file, sectors};
 use rialto_runtime::sys::log_memory::segment_path;
-use rialto_runtime::sys::{file, sectors};
 
 use super::format::{Extent, SECTOR_DATA_BYTES, Sector};
 use super::ring::{Ring, read_around_damage, to_usize};

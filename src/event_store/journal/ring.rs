@@ -9,7 +9,7 @@ use std::io;
 use std::path::Path;
 
 use rialto_protocol::types::Position;
-use rialto_runtime::sys::sectors;
+use rialto_runtime::sys::disk::sectors;
 use zerocopy::{FromZeros as _, IntoBytes as _};
 
 use super::format::{

@@ -8,7 +8,7 @@ use std::io;
 use std::path::Path;
 
 use rialto_protocol::types::{FrameChain, Nanos, Position};
-use rialto_runtime::sys::atomic_file::{UNRESTRICTED, replace};
+use rialto_runtime::sys::disk::atomic_file::{UNRESTRICTED, replace};
 use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout};
 
 use crate::StoreError;

@@ -8,8 +8,8 @@ use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use rialto_protocol::types::{
     FRAME_BYTES_MAX, FRAME_HEADER_BYTES, FrameHeader, LINE_BYTES, Line, Position,
 };
+use rialto_runtime::sys::disk::sectors::BLOCK_BYTES;
 use rialto_runtime::sys::log_memory::Segment;
-use rialto_runtime::sys::sectors::BLOCK_BYTES;
 use zerocopy::FromBytes as _;
 
 use crate::log::{Log, LogSegment, checked_header, payload_lines, payload_start};

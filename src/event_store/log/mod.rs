@@ -22,9 +22,9 @@ use rialto_protocol::types::{
     FRAME_HEADER_BYTES, FrameChain, FrameError, FrameHeader, LINE_BYTES, Line, Position,
     SEGMENT_HEADER_BYTES, STORED_NUMBER_LIMIT,
 };
-use rialto_runtime::sys::file::DirectoryLock;
+use rialto_runtime::sys::disk::file::DirectoryLock;
+use rialto_runtime::sys::disk::sectors;
 use rialto_runtime::sys::log_memory::{LogMemory, LogWriter, Segment, segment_path};
-use rialto_runtime::sys::sectors;
 use zerocopy::FromBytes;
 
 use self::index::{FrameIndex, Hints};

@@ -12,9 +12,9 @@ use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
 
 use rialto_protocol::types::{Position, STORED_NUMBER_LIMIT, STORED_TERM_LIMIT, SessionId};
-use rialto_runtime::sys::atomic_file::{UNRESTRICTED, replace_with};
-use rialto_runtime::sys::file;
-use rialto_runtime::sys::file::{BootId, DirectoryLock};
+use rialto_runtime::sys::disk::atomic_file::{UNRESTRICTED, replace_with};
+use rialto_runtime::sys::disk::file;
+use rialto_runtime::sys::disk::file::{BootId, DirectoryLock};
 use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout, transmute};
 
 use crate::error::PUT_BACK_OR_ACCEPT;

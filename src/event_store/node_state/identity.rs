@@ -10,8 +10,8 @@ use std::path::Path;
 use std::str::FromStr;
 
 use rialto_protocol::types::Nanos;
-use rialto_runtime::sys::atomic_file::{UNRESTRICTED, replace_with, unfinished_of_process};
-use rialto_runtime::sys::file::{create_directory, sync_directory};
+use rialto_runtime::sys::disk::atomic_file::{UNRESTRICTED, replace_with, unfinished_of_process};
+use rialto_runtime::sys::disk::file::{create_directory, sync_directory};
 use serde::{Deserialize, Serialize};
 
 /// The name of a node's file.

@@ -24,8 +24,8 @@ use std::io::{self, Read as _, Write as _};
 use std::path::{Path, PathBuf};
 
 use rialto_protocol::types::{FrameChain, LINE_BYTES, Nanos, Position};
-use rialto_runtime::sys::atomic_file::{UNRESTRICTED, replace_with};
-use rialto_runtime::sys::file::{create_directory, sync_directory};
+use rialto_runtime::sys::disk::atomic_file::{UNRESTRICTED, replace_with};
+use rialto_runtime::sys::disk::file::{create_directory, sync_directory};
 use twox_hash::XxHash3_64;
 use zerocopy::{FromBytes, FromZeros as _, Immutable, IntoBytes, KnownLayout};
 

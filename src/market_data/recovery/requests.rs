@@ -15,7 +15,7 @@ use rialto_protocol::types::Nanos;
 use rialto_protocol::wire::mold::{HEADER_BYTES, Request};
 use rialto_runtime::agent::StopFlag;
 use rialto_runtime::counters::{CounterBlock, CounterSet as _, counter_set};
-use rialto_runtime::sys::datagrams::Asked;
+use rialto_runtime::sys::network::datagrams::Asked;
 use tracing::warn;
 
 use super::lookup::{Lookup, Unanswered};
@@ -127,7 +127,7 @@ impl Requests {
         let (mut datagram, mut is_behind) = ([0; HEADER_BYTES + 1], true);
         while !stop.is_set() {
             let wait = if is_behind { Duration::from_nanos(1) } else { TURN };
-            if let Err(error) = rialto_runtime::sys::wait::readable(&self.socket, wait) {
+            if let Err(error) = rialto_runtime::sys::network::wait::readable(&self.socket, wait) {
                 warn!(%error, "the re-request server cannot wait for requests");
             }
             self.lookup.skip()?;

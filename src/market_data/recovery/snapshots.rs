@@ -25,7 +25,7 @@ use rialto_protocol::wire::soup::{
 use rialto_runtime::agent::{ReadyFlag, StopFlag};
 use rialto_runtime::counters::{CounterBlock, CounterSet as _, counter_set};
 use rialto_runtime::sys::cpu_time::thread_cpu_time;
-use rialto_runtime::sys::wait;
+use rialto_runtime::sys::network::wait;
 use tracing::warn;
 
 use super::image::Image;

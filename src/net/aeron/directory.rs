@@ -6,7 +6,7 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, SystemTime};
 
-use rialto_runtime::sys::file;
+use rialto_runtime::sys::disk::file;
 
 use super::AeronError;
 

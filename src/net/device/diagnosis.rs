@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use rialto_runtime::sys::interface::{exists, may_use_interfaces};
+use rialto_runtime::sys::network::interface::{exists, may_use_interfaces};
 
 use super::obstacles;
 use super::settings::device_name;

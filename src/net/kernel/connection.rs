@@ -7,9 +7,9 @@ use std::io::{ErrorKind, Write};
 use std::net::{Ipv4Addr, Shutdown, TcpStream};
 use std::time::Duration;
 
-use rialto_runtime::sys::epoll::{Hangup, Readiness};
-use rialto_runtime::sys::tcp::TcpInfo;
-use rialto_runtime::sys::timestamps;
+use rialto_runtime::sys::network::epoll::{Hangup, Readiness};
+use rialto_runtime::sys::network::tcp::TcpInfo;
+use rialto_runtime::sys::network::timestamps;
 use socket2::SockRef;
 
 use super::reorder::Reorder;

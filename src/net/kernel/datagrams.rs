@@ -6,8 +6,8 @@ use std::io::{self, ErrorKind};
 use std::net::{Ipv4Addr, SocketAddrV4, UdpSocket};
 use std::ops::Range;
 
-use rialto_runtime::sys::datagrams::{self, BATCH_MAX};
-use rialto_runtime::sys::timestamps::{self, Stamped};
+use rialto_runtime::sys::network::datagrams::{self, BATCH_MAX};
+use rialto_runtime::sys::network::timestamps::{self, Stamped};
 use socket2::{Domain, Protocol, SockRef, Socket, Type};
 
 use super::KernelCounters;

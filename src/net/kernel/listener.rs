@@ -4,8 +4,8 @@ use std::io;
 use std::net::{SocketAddrV4, TcpListener};
 
 use rialto_protocol::types::Nanos;
-use rialto_runtime::sys::reuse_port::choose_by_source;
-use rialto_runtime::sys::timestamps;
+use rialto_runtime::sys::network::reuse_port::choose_by_source;
+use rialto_runtime::sys::network::timestamps;
 use socket2::{Domain, Protocol, SockAddr, Socket, Type};
 
 use super::{KernelError, ServiceAddress};

@@ -28,8 +28,8 @@ use std::sync::Arc;
 use rialto_protocol::types::Nanos;
 use rialto_runtime::agent::{Watch, wake};
 use rialto_runtime::counters::{CounterBlock, CounterSet as _, counter_set};
-use rialto_runtime::sys::epoll::Epoll;
-use rialto_runtime::sys::tcp::TcpInfo;
+use rialto_runtime::sys::network::epoll::Epoll;
+use rialto_runtime::sys::network::tcp::TcpInfo;
 use tracing::warn;
 
 pub use self::config::{KernelConfig, KernelError};

@@ -5,7 +5,7 @@ use std::io;
 use std::net::Ipv4Addr;
 
 use rialto_protocol::types::Nanos;
-use rialto_runtime::sys::interface::Interface;
+use rialto_runtime::sys::network::interface::Interface;
 
 use crate::arp::ArpPacket;
 use crate::ethernet::{ETHER_TYPE_ARP, EthernetHeader, MacAddress};

@@ -8,7 +8,7 @@ use std::collections::HashMap;
 use std::net::{Ipv4Addr, SocketAddrV4};
 
 use rialto_protocol::types::PortName;
-use rialto_runtime::sys::tcp::is_of_own_user;
+use rialto_runtime::sys::network::tcp::is_of_own_user;
 use tracing::warn;
 
 use crate::ipv4::Ipv4Network;

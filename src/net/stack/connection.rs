@@ -10,7 +10,7 @@
 use std::net::SocketAddrV4;
 
 use rialto_protocol::types::Nanos;
-use rialto_runtime::sys::tcp::TcpInfo;
+use rialto_runtime::sys::network::tcp::TcpInfo;
 use smoltcp::iface::{SocketHandle, SocketSet, SocketStorage};
 use smoltcp::socket::tcp::{Socket, SocketBuffer, State};
 use smoltcp::wire::IpListenEndpoint;

@@ -48,7 +48,7 @@ use foldhash::{HashMap, HashMapExt as _};
 use rialto_protocol::types::Nanos;
 use rialto_runtime::agent::Watch;
 use rialto_runtime::counters::{CounterBlock, CounterSet as _};
-use rialto_runtime::sys::tcp::TcpInfo;
+use rialto_runtime::sys::network::tcp::TcpInfo;
 use smoltcp::iface::{Config, Interface, SocketSet};
 use smoltcp::wire::{HardwareAddress, IpCidr};
 

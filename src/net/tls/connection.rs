@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 use rustls::{ServerConfig, ServerConnection};
 
-use rialto_runtime::sys::tcp::TcpInfo;
+use rialto_runtime::sys::network::tcp::TcpInfo;
 
 use crate::buffer::Buffer;
 use crate::{ConnectionId, Transport};

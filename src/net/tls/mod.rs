@@ -30,7 +30,7 @@ use std::sync::Arc;
 use rialto_protocol::types::Nanos;
 use rialto_runtime::agent::Watch;
 use rialto_runtime::counters::{CounterBlock, CounterSet as _, counter_set};
-use rialto_runtime::sys::tcp::TcpInfo;
+use rialto_runtime::sys::network::tcp::TcpInfo;
 use rialto_text::pem;
 use rustls::ServerConfig;
 use rustls::crypto::CryptoProvider;

@@ -20,7 +20,7 @@ use rialto_event_store::{
     FrameCheck, LogCopy, LogKind, LogRange, MEMBERS_MAX, OpenRange, Reader, Snapshots, check_space,
 };
 use rialto_protocol::types::{LINE_BYTES, Nanos, Position, stored};
-use rialto_runtime::sys::file::{create_directory, sync_directory};
+use rialto_runtime::sys::disk::file::{create_directory, sync_directory};
 use serde::{Deserialize, Deserializer, Serialize};
 use tracing::{info, warn};
 use twox_hash::XxHash3_64;

@@ -9,8 +9,8 @@ use std::path::Path;
 use rialto_config::Config;
 use rialto_event_store::{Reader, Snapshots};
 use rialto_restart::{RestartError, index_seed, known_limits, resume};
-use rialto_runtime::sys::atomic_file::replace_by_copy;
-use rialto_runtime::sys::file::{create_directory, sync_directory};
+use rialto_runtime::sys::disk::atomic_file::replace_by_copy;
+use rialto_runtime::sys::disk::file::{create_directory, sync_directory};
 use tracing::{info, warn};
 
 use super::images::{Description, remove};

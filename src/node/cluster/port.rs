@@ -11,7 +11,7 @@ use rialto_net::device::RX_BURST_MAX;
 use rialto_net::ipv4::Ipv4Network;
 use rialto_net::stack::{DatagramPort, Unsent};
 use rialto_protocol::types::Nanos;
-use rialto_runtime::sys::datagrams::Received;
+use rialto_runtime::sys::network::datagrams::Received;
 
 use crate::NodeError;
 use crate::network::devices::{keep_cluster_port, open_cluster_port};

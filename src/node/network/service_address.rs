@@ -15,7 +15,7 @@ use rialto_config::venue::Endpoint;
 use rialto_net::KernelError;
 use rialto_net::kernel::ServiceAddress;
 use rialto_runtime::agent::steady_time;
-use rialto_runtime::sys::listener::listen;
+use rialto_runtime::sys::network::listener::listen;
 use tracing::warn;
 
 use crate::NodeError;

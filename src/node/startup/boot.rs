@@ -15,7 +15,7 @@ use rialto_protocol::types::{ClusterKey, Line, Nanos, SessionId};
 use rialto_protocol::wire::itch::PRICE_DECIMALS;
 use rialto_restart::{Restart, index_seed, known_limits, lacks_beginning};
 use rialto_runtime::counters::CounterFile;
-use rialto_runtime::sys::file::boot_id;
+use rialto_runtime::sys::disk::file::boot_id;
 use tracing::error;
 
 use crate::administration::{books, exchange};

@@ -12,7 +12,7 @@ use rialto_event_store::{
 };
 use rialto_protocol::types::{Position, SessionId};
 use rialto_runtime::agent::real_time;
-use rialto_runtime::sys::file::{DirectoryLock, boot_id, sync_name};
+use rialto_runtime::sys::disk::file::{DirectoryLock, boot_id, sync_name};
 use rialto_runtime::sys::log_positions::POSITIONS_FILE;
 use tracing::{error, info, warn};
 

@@ -9,7 +9,7 @@ use rialto_event_store::{
     is_blank_log,
 };
 use rialto_protocol::types::{Nanos, Position};
-use rialto_runtime::sys::file::sync_name;
+use rialto_runtime::sys::disk::file::sync_name;
 use rialto_runtime::sys::log_memory::segment_path;
 use tracing::{info, warn};
 

@@ -23,7 +23,7 @@ use rialto_protocol::types::{
     SessionId,
 };
 use rialto_restart::{Nowhere, RestartError, current_state, lacks_beginning};
-use rialto_runtime::sys::file::{boot_id, is_volatile, sync_name};
+use rialto_runtime::sys::disk::file::{boot_id, is_volatile, sync_name};
 use rialto_sequencer::Intake;
 use zerocopy::FromZeros as _;
 

@@ -8,7 +8,7 @@ use std::thread::{self, JoinHandle};
 use rialto_config::Config;
 use rialto_event_store::{ControlFile, FailedSyncs, StoreError, write_again, write_out};
 use rialto_protocol::types::Position;
-use rialto_runtime::sys::file::{is_volatile, sync_file_system, sync_output};
+use rialto_runtime::sys::disk::file::{is_volatile, sync_file_system, sync_output};
 use tracing::{info, warn};
 
 use crate::NodeError;

@@ -12,7 +12,7 @@ use rialto_protocol::types::event::EntrySwitched;
 use rialto_protocol::types::{FirmCode, Record};
 use rialto_runtime::agent::steady_time;
 use rialto_runtime::ring::Producer;
-use rialto_runtime::sys::file::used_percent;
+use rialto_runtime::sys::disk::file::used_percent;
 use tracing::{info, warn};
 use zerocopy::FromZeros as _;
 

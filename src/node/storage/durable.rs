@@ -13,7 +13,7 @@ use rialto_event_store::{
 use rialto_protocol::types::Position;
 use rialto_runtime::agent::StopFlag;
 use rialto_runtime::counters::{CounterBlock, counter_set};
-use rialto_runtime::sys::file::BootId;
+use rialto_runtime::sys::disk::file::BootId;
 
 use crate::{DurabilitySwitch, NodeError};
 

@@ -18,7 +18,7 @@ use std::time::Duration;
 use rialto_protocol::types::Nanos;
 
 use super::steady_time;
-use crate::sys::wait::{Files, event_file};
+use crate::sys::network::wait::{Files, event_file};
 
 /// A bell for each sleeping thread, filled from the front. Threads that get none poll.
 static BELLS: [OnceLock<Bell>; 32] = [const { OnceLock::new() }; 32];

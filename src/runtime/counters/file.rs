@@ -14,8 +14,8 @@ use super::{
     COUNT_WORD, COUNTERS_MAX, MAGIC, MAGIC_WORD, NAME_BYTES_MAX, NODE_WORD, PROCESS_WORD,
     START_WORD, VERSION, VERSION_WORD, WORDS, value_word,
 };
-use crate::sys::access_times;
-use crate::sys::file::allocate;
+use crate::sys::disk::access_times;
+use crate::sys::disk::file::allocate;
 use crate::sys::words::SharedWords;
 
 /// Default interval at which a stage publishes its counters.

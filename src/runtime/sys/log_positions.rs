@@ -12,9 +12,9 @@ use std::path::{Path, PathBuf};
 
 use rialto_protocol::types::Position;
 
-use super::file::{self, BootId, Presence};
+use super::disk::file::{self, BootId, Presence};
+use super::disk::{access_times, cache_mark, sectors};
 use super::words::SharedWords;
-use super::{access_times, cache_mark, sectors};
 
 /// The name of the file in a log's directory.
 pub const POSITIONS_FILE: &str = "positions";

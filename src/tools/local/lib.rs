@@ -39,7 +39,7 @@ use rialto_event_store::Reader;
 use rialto_protocol::types::PortName;
 use rialto_protocol::wire::itch::PRICE_DECIMALS;
 use rialto_runtime::counters::CounterReader;
-use rialto_runtime::sys::file::free_bytes;
+use rialto_runtime::sys::disk::file::free_bytes;
 use serde_json::{Value, json};
 use signal_hook::consts::{SIGHUP, SIGINT, SIGTERM};
 

@@ -14,7 +14,7 @@ use std::{env, fs, io};
 
 use rialto_console::eprintln;
 use rialto_runtime::agent::real_time;
-use rialto_runtime::sys::file::is_in_memory;
+use rialto_runtime::sys::disk::file::is_in_memory;
 use rialto_runtime::sys::log_memory::remove_with_hot_segments;
 use signal_hook::consts::{SIGHUP, SIGINT, SIGTERM};
 use signal_hook::flag;

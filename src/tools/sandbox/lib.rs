@@ -29,7 +29,7 @@ use rialto_local::{
     Addresses, Local, Plan, SiteArgs, TURN, bind, print_row, program, reachable, stop_flag,
 };
 use rialto_replay::{Playback, Selection};
-use rialto_runtime::sys::file::free_bytes;
+use rialto_runtime::sys::disk::file::free_bytes;
 use serde_json::json;
 
 use self::faults::{Control, FaultArgs, Task, Tasks};

@@ -14,8 +14,8 @@ use rialto_local::TURN;
 use rialto_local::error::Result;
 use rialto_protocol::wire::ufo::{CLIENT_HEARTBEAT, Downstream, Upstream};
 use rialto_runtime::sync::lock;
-use rialto_runtime::sys::datagrams::{Asked, PAYLOAD_BYTES_MAX};
-use rialto_runtime::sys::wait;
+use rialto_runtime::sys::network::datagrams::{Asked, PAYLOAD_BYTES_MAX};
+use rialto_runtime::sys::network::wait;
 
 /// A further address takes the place of the one without a session that was heard longest ago.
 const PEERS_MAX: usize = 128;

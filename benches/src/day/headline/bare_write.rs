@@ -15,7 +15,7 @@ use rialto::agent::pin;
 use rialto::types::Nanos;
 use rialto_lab::cores::SpinningCores;
 use rialto_runtime::agent::real_time;
-use rialto_runtime::sys::bare_writes::{RingFile, WRITE_BYTES_MAX};
+use rialto_runtime::sys::disk::bare_writes::{RingFile, WRITE_BYTES_MAX};
 use rialto_runtime::sys::scheduling::prefer_short_slices;
 
 use super::generator::{Arrivals, Load};

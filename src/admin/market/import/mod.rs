@@ -13,7 +13,7 @@ use std::path::{Path, PathBuf};
 
 use encoding_rs::Encoding;
 use rialto_console::eprintln;
-use rialto_runtime::sys::file::sync_output;
+use rialto_runtime::sys::disk::file::sync_output;
 
 use self::companies::Import;
 use self::table::{Column, Table};

@@ -2,7 +2,7 @@
 
 A datagram arrived after the last time at which its socket was empty. A strategy that has seen all
 messages before that datagram is therefore current as of that time. Silence renews nothing.
-Times are seconds of the monotonic clock. src/client/backlog.rs has the same rule.
+Times are seconds of the monotonic clock. src/client/strategy/backlog.rs has the same rule.
 """
 
 import logging

@@ -22,7 +22,7 @@ use rialto_protocol::types::{
 };
 use rialto_runtime::sys::prefault::prefaulted_room;
 
-use super::prints::Recalled;
+use super::instruments::prints::Recalled;
 use super::wallet::Activity;
 use super::{Asset, BalanceId, IdMap, IndexSeed, OrderManager};
 

@@ -1,8 +1,8 @@
 //! Busts of the naive exchange: it remembers every trade, and undoes it or settles it again.
 
-use super::super::render::decimal;
 use super::fills::fee_text;
 use super::{FEES, LISTINGS, Naive, Order, price_text, worth};
+use crate::tests::notation::render::decimal;
 
 /// A trade in its current state.
 #[derive(Clone, Debug)]

@@ -1,12 +1,12 @@
 //! Fills of the naive exchange: how an incoming order trades, and which orders it must not trade
 //! with.
 
-use super::super::render::decimal;
 use super::busts::Trade;
 use super::{
     LISTINGS, LOGINS, Naive, Order, Rates, Ticket, account_of, due, name, price_text, shown_of,
     worth,
 };
+use crate::tests::notation::render::decimal;
 
 /// The result of an order's fills.
 pub(super) struct Filled {

@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 
 use rialto_protocol::types::Nanos;
 
-use super::super::render::decimal;
 use super::{LISTINGS, LOGINS, MARKET, Naive, Order, Ticket, account_of, worth};
+use crate::tests::notation::render::decimal;
 
 /// A limit in the notation of operators.
 #[derive(Clone, Copy, Debug)]

@@ -33,7 +33,7 @@ pub(super) use self::market::{FEES, LISTINGS, LOGINS, Rates, TRADED};
 use self::market::{Login, due, worth};
 pub(super) use self::ticket::{Change, MARKET, Shift, Ticket, Wishes};
 use self::ticket::{account_of, name, price_text, rejected, shown_of, terms};
-use super::render::decimal;
+use super::notation::render::decimal;
 
 #[derive(Clone, Copy, Debug)]
 struct Order {

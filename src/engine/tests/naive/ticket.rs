@@ -1,7 +1,7 @@
 //! Orders and replaces as participants send them to the naive exchange.
 
-use super::super::render::decimal;
 use super::market::{LISTINGS, LOGINS};
+use crate::tests::notation::render::decimal;
 
 /// A new order.
 #[derive(Clone, Copy, Debug)]

@@ -13,10 +13,11 @@ use rialto_protocol::types::Nanos;
 pub(super) use self::flow::steps;
 use self::step::answer;
 pub(super) use self::step::{Step, line};
+use super::invariants;
 use super::naive::{FEES, LISTINGS, LOGINS, Naive, Rates};
-use super::render::decimal;
+use super::notation::render::decimal;
+use super::notation::script;
 use super::world::{OPENING, World};
-use super::{invariants, script};
 
 proptest! {
     #![proptest_config(ProptestConfig { cases: 250, ..ProptestConfig::default() })]

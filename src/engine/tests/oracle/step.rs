@@ -4,7 +4,7 @@
 use super::super::naive::{
     Cause, Change, LISTINGS, LOGINS, Limit, MARKET, Naive, Shift, Ticket, Wishes,
 };
-use super::super::render::decimal;
+use crate::tests::notation::render::decimal;
 
 /// An action of a participant or an operator.
 #[derive(Clone, Debug)]

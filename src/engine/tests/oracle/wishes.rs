@@ -153,8 +153,8 @@ impl Customers {
 mod tests {
     use proptest::prelude::*;
 
-    use super::super::super::{busts, script};
     use super::*;
+    use crate::tests::notation::{busts, script};
 
     proptest! {
         #![proptest_config(ProptestConfig::with_cases(48))]

@@ -5,15 +5,16 @@ use proptest::strategy::ValueTree as _;
 use proptest::test_runner::{Config, RngSeed, TestRunner};
 use rialto_protocol::types::{Date, Nanos};
 
-use super::super::conditions::after_start;
+use super::super::invariants;
 use super::super::naive::{Action, LISTINGS, LOGINS, Limit, MARKET, Naive, Rates, TRADED};
-use super::super::render::decimal;
 use super::super::world::{OPENING, SEED, World};
-use super::super::{invariants, script};
 use super::flow::{one_lot, price_of};
 use super::step::answer;
 use super::wishes::Customers;
 use super::{Step, line, steps};
+use crate::tests::notation::conditions::after_start;
+use crate::tests::notation::render::decimal;
+use crate::tests::notation::script;
 use crate::{Engine, FrameList};
 
 /// Minutes since midnight.

@@ -13,7 +13,7 @@ use rialto_event_store::Reader;
 use rialto_protocol::types::{
     InstrumentId, Nanos, Position, SessionId, Symbol, chain_hash, stored,
 };
-use rialto_runtime::sys::file::{DirectoryLock, create_directory, is_full, sync_directory};
+use rialto_runtime::sys::disk::file::{DirectoryLock, create_directory, is_full, sync_directory};
 use serde::{Deserialize, Deserializer, Serialize};
 use tracing::warn;
 use zerocopy::{FromBytes, FromZeros as _, Immutable, IntoBytes, KnownLayout};

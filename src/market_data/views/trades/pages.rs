@@ -7,7 +7,7 @@ use std::io;
 use std::os::unix::fs::FileExt as _;
 use std::path::{Path, PathBuf};
 
-use rialto_runtime::sys::file::is_full;
+use rialto_runtime::sys::disk::file::is_full;
 use serde::{Deserialize, Serialize, Serializer, ser};
 use tracing::warn;
 use zerocopy::{FromBytes, Immutable, IntoBytes};

@@ -11,7 +11,7 @@ use rialto_engine::matching::BookSide;
 use rialto_engine::order_manager::Instrument;
 use rialto_protocol::types::{BookDumpHeader, BookDumpOrder, Price, Rules, write_book_dump};
 use rialto_protocol::wire::itch::Listing;
-use rialto_runtime::sys::file::sync_output;
+use rialto_runtime::sys::disk::file::sync_output;
 
 /// Writes all books as of the feed's last message, as the feed shows them with prices of
 /// `feed_decimals` decimals.

@@ -1,7 +1,7 @@
 //! Advice on the file system of the logs, for `rialto init` and the doctor.
 
 use rialto_config::Config;
-use rialto_runtime::sys::file::FileSystem;
+use rialto_runtime::sys::disk::file::FileSystem;
 
 use super::checks::{Finding, Level, Question};
 

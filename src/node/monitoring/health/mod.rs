@@ -36,7 +36,7 @@ use rialto_runtime::counters::{CounterBlock, CounterReader, CounterSet as _, cou
 use rialto_runtime::deadlines::REPLICA_LAG;
 use rialto_runtime::deadlines::{FITNESS_LEASE, NODE_STALL};
 use rialto_runtime::sync::lock;
-use rialto_runtime::sys::interface;
+use rialto_runtime::sys::network::interface;
 #[cfg(test)]
 pub(crate) use services::Companions;
 pub(crate) use services::read_status;

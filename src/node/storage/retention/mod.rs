@@ -26,7 +26,7 @@ use rialto_protocol::types::event::Event;
 use rialto_protocol::types::{LINE_BYTES, Position};
 use rialto_runtime::agent::StopFlag;
 use rialto_runtime::counters::CounterBlock;
-use rialto_runtime::sys::file::{sync_directory, used_percent};
+use rialto_runtime::sys::disk::file::{sync_directory, used_percent};
 use tracing::{info, warn};
 
 use self::days::{Days, Start};

@@ -9,8 +9,8 @@ use std::time::Duration;
 use rialto_consensus::{IMAGE_PART_BYTES_MAX, LogBlock};
 use rialto_event_store::{LogKind, Reader};
 use rialto_protocol::types::Position;
+use rialto_runtime::sys::disk::sectors;
 use rialto_runtime::sys::log_memory::segment_path;
-use rialto_runtime::sys::sectors;
 
 use super::sound_parts::SoundParts;
 

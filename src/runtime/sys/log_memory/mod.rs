@@ -45,10 +45,10 @@ use zerocopy::FromBytes;
 pub use self::appended::AppendedLines;
 pub use self::creating::Pace;
 pub use self::hot::{HotPlace, HotSegments, remove_hot_segments, remove_with_hot_segments};
-use super::file::{self, DirectoryLock, Presence};
+use super::disk::file::{self, DirectoryLock, Presence};
+use super::disk::sectors::{BLOCK_BYTES, cache_alone};
 use super::log_positions::{APPEND_WORD, COMMIT_WORD, HotRange, Positions, WriterState};
 use super::memory::{is_sparing, prefetch_at};
-use super::sectors::{BLOCK_BYTES, cache_alone};
 
 /// The name of a retired segment's file that will be reused.
 pub const SPARE_FILE: &str = "spare";

@@ -5,7 +5,7 @@ use std::io::{self, Write as _};
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::Path;
 
-use rialto_runtime::sys::atomic_file::{OWNER_ONLY, replace_with};
+use rialto_runtime::sys::disk::atomic_file::{OWNER_ONLY, replace_with};
 use serde::de::IgnoredAny;
 use toml_edit::DocumentMut;
 

@@ -23,11 +23,11 @@ use crate::counters::COUNTS;
 use crate::encode;
 use crate::fields::{flag, seq_num_of};
 use crate::message_log::MessageLog;
+use crate::order_entry::throttle::{Charge, TOO_MANY_REQUESTS};
 use crate::protocol::{Now, Protocol, Received};
 use crate::session::{Session, now};
 use crate::session_state::NextReport;
 use crate::tag;
-use crate::throttle::{Charge, TOO_MANY_REQUESTS};
 use crate::wire::{Framed, Inbound, OutboundMessage, next_frame};
 
 /// Bytes per read, and of reports per write.

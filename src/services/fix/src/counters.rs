@@ -16,7 +16,7 @@ use rialto_runtime::agent::real_time;
 use rialto_runtime::counters::{COUNTERS_FILE, CounterBlock, CounterFile, ErrorsFile};
 use rialto_runtime::sync::lock;
 
-use crate::rejection::reject;
+use crate::order_entry::rejection::reject;
 use crate::session::Session;
 
 /// A monotonic counter.

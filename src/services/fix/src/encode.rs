@@ -9,15 +9,15 @@ use rialto_protocol::types::{
 };
 
 use crate::fields;
-use crate::rejection::reject;
+use crate::order_entry::rejection::reject;
+use crate::order_entry::requests::RequestIds;
+use crate::order_entry::translation::{order_type, side_char};
 use crate::report::{
     BusinessReject, CancelReject, Echo, ExecType, Execution, MassCancelReport, OrdStatus,
     OrderReject, Parties, Report,
 };
-use crate::requests::RequestIds;
 use crate::settings::Version;
 use crate::tag;
-use crate::translation::{order_type, side_char};
 use crate::wire::OutboundMessage;
 
 /// Values of `ExecRestatementReason`.

@@ -15,7 +15,7 @@ use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
 use rialto_runtime::sync::lock;
-use rialto_runtime::sys::listener::{check_free, listen};
+use rialto_runtime::sys::network::listener::{check_free, listen};
 use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWrite, AsyncWriteExt as _};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::time::{sleep, timeout};

@@ -23,7 +23,6 @@
 mod access;
 mod application;
 mod checkpoint;
-mod command_ids;
 mod connection;
 mod control;
 mod counters;
@@ -35,28 +34,20 @@ mod journal;
 mod listener;
 mod log_follower;
 mod market_data;
-mod mass_cancels;
 mod message_log;
+mod order_entry;
 
-mod ouch_sender;
 mod outbox;
-mod port_login;
 mod protocol;
 mod recovery;
-mod refusals;
-mod rejection;
 mod report;
-mod requests;
 mod rules;
 mod serve;
 mod session;
 mod session_state;
 mod settings;
-mod sweeps;
 mod tag;
 mod takeover;
-mod throttle;
-mod translation;
 mod wire;
 
 use std::io::{self, Write as _};

@@ -16,7 +16,7 @@ use rialto_event_store::{Cursor, LogTail, Place, Reader, StoreError, TailState};
 use rialto_market_data::views::ViewError;
 use rialto_protocol::types::Nanos;
 use rialto_runtime::sync::lock;
-use rialto_runtime::sys::page_cache::PageCache;
+use rialto_runtime::sys::disk::page_cache::PageCache;
 use rialto_text::hex;
 
 use crate::Failure;

@@ -11,8 +11,8 @@ use rialto_protocol::types::{
 };
 use serde::{Deserialize, Serialize};
 
-use crate::rejection::reject;
-use crate::requests::RequestIds;
+use crate::order_entry::rejection::reject;
+use crate::order_entry::requests::RequestIds;
 use crate::tag;
 
 /// A message to a broker.

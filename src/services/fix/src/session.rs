@@ -39,17 +39,17 @@ use crate::journal::{Journal, NextOut};
 use crate::log_follower::{Followers, LogFollower};
 use crate::market_data::Subscriptions;
 use crate::message_log::MessageLog;
-use crate::ouch_sender::{OuchState, Wakeups};
-use crate::port_login::PortLogin;
+use crate::order_entry::ouch_sender::{OuchState, Wakeups};
+use crate::order_entry::port_login::PortLogin;
+use crate::order_entry::requests::RequestKey;
+use crate::order_entry::throttle::Throttle;
 use crate::protocol::{Numbered, Protocol, SessionIdentity, Start, Store, StoredMessage};
 use crate::recovery::LOST;
 use crate::report::{ExecId, Report, Stamp};
-use crate::requests::RequestKey;
 use crate::session_state::{QueuedReport, SessionState};
 use crate::settings::{Policy, Settings};
 use crate::tag;
 use crate::takeover::{Point, Seat};
-use crate::throttle::Throttle;
 use crate::wire::Inbound;
 
 /// How long a logon waits for the previous connection, whose end may not have been noticed yet.

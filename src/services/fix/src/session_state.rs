@@ -10,11 +10,11 @@ use std::time::Instant;
 use serde::{Deserialize, Serialize};
 
 use crate::counters::COUNTS;
-use crate::mass_cancels::{MassCancels, Scope};
+use crate::order_entry::mass_cancels::{MassCancels, Scope};
+use crate::order_entry::refusals::Refusals;
+use crate::order_entry::requests::{PendingRequest, Request, RequestIds, RequestKey, Requests};
 use crate::outbox::{Outbox, SavedOutbox};
-use crate::refusals::Refusals;
 use crate::report::{ExecType, MassCancelReport, Report};
-use crate::requests::{PendingRequest, Request, RequestIds, RequestKey, Requests};
 
 /// Limit on the unacknowledged reports that are kept. If older ones are dropped, a checkpoint is
 /// usable only once the broker has acknowledged those.

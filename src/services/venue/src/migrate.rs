@@ -18,7 +18,7 @@ use rialto_day_archive::rows::{CashMovementRow, PositionMovementRow};
 use rialto_day_archive::{ArchiveError, archives, read_rows, verify};
 use rialto_event_store::Reader;
 use rialto_protocol::types::event::Event;
-use rialto_runtime::sys::atomic_file::rewrite;
+use rialto_runtime::sys::disk::atomic_file::rewrite;
 
 use crate::Failure;
 

@@ -15,8 +15,8 @@ use rialto_protocol::types::command::{Cancel, NewOrder};
 use rialto_protocol::types::{FRAME_HEADER_BYTES, LINE_BYTES, Nanos};
 use rialto_runtime::counters::CounterReader;
 use rialto_runtime::quantile::median;
-use rialto_runtime::sys::bare_writes::{RingFile, WRITE_BYTES_MAX};
-use rialto_runtime::sys::file::free_bytes;
+use rialto_runtime::sys::disk::bare_writes::{RingFile, WRITE_BYTES_MAX};
+use rialto_runtime::sys::disk::file::free_bytes;
 
 use super::child::output_within;
 

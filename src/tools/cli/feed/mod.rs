@@ -19,7 +19,7 @@ use rialto_protocol::types::BookDumpHeader;
 use rialto_protocol::wire::itch::{AddOrder, Message};
 use rialto_protocol::wire::mold;
 use rialto_runtime::agent::StopFlag;
-use rialto_runtime::sys::file::sync_output;
+use rialto_runtime::sys::disk::file::sync_output;
 use serde_json::json;
 
 use self::line::Line;

@@ -14,7 +14,8 @@ use rialto_control_plane::programs::REPORTER;
 use rialto_local::children::ProcessError;
 use rialto_local::program;
 use rialto_local::scratch::{Scratch, remove_abandoned};
-use rialto_runtime::sys::{file, process};
+use rialto_runtime::sys::disk::file;
+use rialto_runtime::sys::process;
 
 use super::backend::Backend;
 use super::{Args, DemoError, SHORT, page, screen};

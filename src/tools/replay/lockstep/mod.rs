@@ -22,7 +22,7 @@ use std::time::Duration;
 use rialto_client::lockstep::{END, Item, OUCH, TIME};
 use rialto_local::market::USER;
 use rialto_protocol::wire::ouch::Inbound;
-use rialto_runtime::sys::file::sync_output;
+use rialto_runtime::sys::disk::file::sync_output;
 
 use self::account::Account;
 use self::exchange::Exchange;

@@ -12,8 +12,8 @@ use std::{env, thread};
 use flate2::Crc;
 use rialto_client::lockstep::{SOCKET, seal};
 use rialto_local::TURN;
+use rialto_runtime::sys::network::wait;
 use rialto_runtime::sys::process::hand_on;
-use rialto_runtime::sys::wait;
 
 use super::IN_FLIGHT_BYTES_MAX;
 use crate::error::{Error, Result};

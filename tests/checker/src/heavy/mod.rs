@@ -10,7 +10,7 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use rialto_protocol::types::{Side, Symbol};
-use rialto_runtime::sys::file::drop_cached;
+use rialto_runtime::sys::disk::file::drop_cached;
 use rialto_runtime::sys::scheduling::threads_of;
 
 pub(crate) use self::member::market;

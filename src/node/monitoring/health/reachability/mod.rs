@@ -12,7 +12,7 @@ use rialto_config::{Backend, Config};
 use rialto_consensus::host_bit;
 use rialto_net::Probes;
 use rialto_net::ipv4::Ipv4Network;
-use rialto_runtime::sys::interface::links;
+use rialto_runtime::sys::network::interface::links;
 use tracing::{info, warn};
 use twox_hash::XxHash3_64;
 

@@ -9,8 +9,8 @@ use rialto_config::{Config, OrderEntry};
 use rialto_net::Probes;
 use rialto_net::ethernet::{ETHER_TYPE_IPV4, EthernetHeader, MacAddress};
 use rialto_net::ipv4::{Ipv4Header, PROTOCOL_TCP, PROTOCOL_UDP};
-use rialto_runtime::sys::frame_filter::{Destination, FrameFilter, Pattern};
-use rialto_runtime::sys::interface::Interface;
+use rialto_runtime::sys::network::frame_filter::{Destination, FrameFilter, Pattern};
+use rialto_runtime::sys::network::interface::Interface;
 
 /// Frames that are read from a socket in one round.
 const FRAMES_MAX: usize = 256;

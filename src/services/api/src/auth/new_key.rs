@@ -7,8 +7,8 @@ use std::path::Path;
 
 use rialto_broker::failure::Failure;
 use rialto_control_plane::registry::api_keys::ApiKey;
-use rialto_runtime::sys::atomic_file::{OWNER_ONLY, rewrite};
-use rialto_runtime::sys::file::sync_output;
+use rialto_runtime::sys::disk::atomic_file::{OWNER_ONLY, rewrite};
+use rialto_runtime::sys::disk::file::sync_output;
 use rialto_text::file;
 
 use crate::auth::keys;

@@ -10,7 +10,7 @@ use rialto_broker::failure::Failure;
 use rialto_config::Config;
 use rialto_control_plane::registry::api_keys::ApiKey;
 use rialto_control_plane::registry::{KEY_BYTES_MAX, Registry};
-use rialto_runtime::sys::atomic_file::rewrite;
+use rialto_runtime::sys::disk::atomic_file::rewrite;
 
 use crate::auth::key_store::{self, KeyStore};
 use crate::auth::keys;

@@ -204,7 +204,7 @@ fn only_one_process_archives_into_a_directory() {
     exchange.start_day();
     exchange.end_day();
     std::fs::create_dir_all(scratch.archives()).unwrap();
-    let lock = rialto::sys::file::DirectoryLock::exclusive(&scratch.archives()).unwrap();
+    let lock = rialto::sys::disk::file::DirectoryLock::exclusive(&scratch.archives()).unwrap();
     assert!(matches!(scratch.eod(SMALL), Err(ArchiveError::Busy { .. })));
     drop(lock);
     scratch.eod(SMALL).unwrap();

@@ -18,17 +18,18 @@ use tokio::time::sleep;
 use crate::execution_reports::{CancelKind, NamedOrder, Responder, SessionOrders, StopExposure};
 use crate::fields::{flag, seq_num_of, text};
 use crate::log_follower::{MarketState, Staleness};
-use crate::rejection::{DAY_OVER, DUPLICATE, Rejection, UNKNOWN, reject, rejected};
-use crate::report::{BusinessReject, Echo, MassCancelReport, Report};
-use crate::requests::{
+use crate::order_entry::rejection::{DAY_OVER, DUPLICATE, Rejection, UNKNOWN, reject, rejected};
+use crate::order_entry::requests::{
     ORDER_MASS_STATUS_REQUEST, OWN_CHANNEL, PendingRequest, Query, QueryKind, Request, RequestIds,
     RequestKey,
 };
+use crate::order_entry::translation;
+use crate::report::{BusinessReject, Echo, MassCancelReport, Report};
 use crate::rules::{self, Fault};
 use crate::session::{Session, now};
 use crate::session_state::SessionState;
 use crate::wire::{Inbound, RejectReason};
-use crate::{market_data, tag, translation};
+use crate::{market_data, tag};
 
 /// `BusinessRejectRefID` is truncated to this length.
 const REF_ID_BYTES_MAX: usize = 64;

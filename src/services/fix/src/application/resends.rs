@@ -10,11 +10,11 @@ use rialto_protocol::types::{ClientOrderId, Nanos};
 
 use super::Handler;
 use crate::fields::{flag, text, time_of};
+use crate::order_entry::refusals::REJECTED_BEFORE;
+use crate::order_entry::rejection::{Rejection, reject, rejected};
+use crate::order_entry::requests::{Deferred, Request, RequestIds};
 use crate::protocol::CLOCK_SKEW_MAX;
-use crate::refusals::REJECTED_BEFORE;
-use crate::rejection::{Rejection, reject, rejected};
 use crate::report::Report;
-use crate::requests::{Deferred, Request, RequestIds};
 use crate::session::now;
 use crate::tag;
 

@@ -13,16 +13,17 @@ use super::details::{CancelAnswer, Detail};
 use super::orders::{FillKey, UnidentifiedOrder};
 use super::{NamedOrder, ReportBuilder};
 use crate::encode::{cancel_text, no_instrument, order_reject_reason, party_fields};
-use crate::mass_cancels::Scope;
-use crate::rejection::{DUPLICATE, Rejection, reject};
+use crate::order_entry::mass_cancels::Scope;
+use crate::order_entry::rejection::{DUPLICATE, Rejection, reject};
+use crate::order_entry::requests::{
+    ClosedRequest, OWN_CHANNEL, OuchOrder, PendingRequest, Request, RequestIds, RequestKey,
+};
+use crate::order_entry::translation;
 use crate::report::{
     ExecId, ExecType, Execution, MassCancelReport, OrdStatus, OrderReject, Report,
 };
-use crate::requests::{
-    ClosedRequest, OWN_CHANNEL, OuchOrder, PendingRequest, Request, RequestIds, RequestKey,
-};
 use crate::session_state::QueuedReport;
-use crate::{tag, translation};
+use crate::tag;
 
 /// The command whose events are being applied.
 #[derive(Debug, Default)]

@@ -10,8 +10,10 @@ use super::orders::Orders;
 use super::stops::SENT_BEFORE_START;
 use super::{LoggedLogin, Port, SavedState, StopExposure};
 use crate::fields::number_of;
-use crate::rejection::{REPLACED, Rejection, TOO_LATE, UNKNOWN};
-use crate::requests::{CHAIN_STEPS_MAX, OuchOrder, PendingRequest, Request, RequestKey, Requests};
+use crate::order_entry::rejection::{REPLACED, Rejection, TOO_LATE, UNKNOWN};
+use crate::order_entry::requests::{
+    CHAIN_STEPS_MAX, OuchOrder, PendingRequest, Request, RequestKey, Requests,
+};
 use crate::session::Session;
 
 /// A request may name its order by `OrderID` alone. If that order has no `ClOrdID` or is unknown,

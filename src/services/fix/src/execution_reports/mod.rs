@@ -50,7 +50,7 @@ pub(crate) use self::responder::{CancelKind, Responder};
 pub(crate) use self::roles::Role;
 pub(crate) use self::saved::{LoggedLogin, SavedState};
 pub(crate) use self::stops::StopExposure;
-use crate::command_ids::CommandIds;
+use crate::order_entry::command_ids::CommandIds;
 use crate::session::Session;
 
 /// Turns events into reports for the sessions of its [`Role`].

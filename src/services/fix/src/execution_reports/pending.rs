@@ -11,8 +11,10 @@ use rialto_protocol::events;
 use rialto_protocol::types::event::{Event, EventHeader};
 
 use super::{NamedOrder, ReportBuilder};
-use crate::rejection::{DAY_OVER, Rejection, reject};
-use crate::requests::{Answered, ClosedRequest, OWN_CHANNEL, PendingRequest, Request, RequestKey};
+use crate::order_entry::rejection::{DAY_OVER, Rejection, reject};
+use crate::order_entry::requests::{
+    Answered, ClosedRequest, OWN_CHANNEL, PendingRequest, Request, RequestKey,
+};
 use crate::session::Session;
 
 const CANCEL_PENDING: Rejection = Rejection::new(

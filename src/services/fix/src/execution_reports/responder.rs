@@ -8,16 +8,17 @@ use rialto_protocol::types::{ClientOrderId, Nanos, OrderRef};
 
 use super::{SavedState, SessionOrders};
 use crate::encode::no_instrument;
-use crate::refusals::REJECTED_BEFORE;
-use crate::rejection::{DUPLICATE, Rejection, TOO_LATE, reject};
+use crate::order_entry::refusals::REJECTED_BEFORE;
+use crate::order_entry::rejection::{DUPLICATE, Rejection, TOO_LATE, reject};
+use crate::order_entry::requests::{ClosedRequest, Query, QueryKind, Request, RequestIds};
+use crate::order_entry::translation;
 use crate::report::{
     BusinessReject, CancelReject, Echo, ExecId, ExecType, Execution, MassCancelReport, OrdStatus,
     OrderReject, Report, Stamp, cancel_reject,
 };
-use crate::requests::{ClosedRequest, Query, QueryKind, Request, RequestIds};
 use crate::session::{Session, now};
 use crate::session_state::QueuedReport;
-use crate::{tag, translation};
+use crate::tag;
 
 /// A session with more queued reports gets no mass status, which could otherwise fill the disk.
 const BACKLOG_MAX: usize = 65_536;

@@ -6,9 +6,9 @@ use foldhash::HashMap;
 use rialto_protocol::types::{FirmId, Line};
 
 use super::{Port, SavedState};
+use crate::order_entry::throttle::{Buckets, SharedBuckets};
 use crate::session::Session;
 use crate::takeover::Rows;
-use crate::throttle::{Buckets, SharedBuckets};
 
 #[derive(Debug)]
 pub(crate) enum Role {

@@ -16,8 +16,8 @@ use super::attendance::Attendance;
 use super::orders::Orders;
 use super::reference::ReferenceData;
 use super::stops::Stops;
+use crate::order_entry::requests::RequestIds;
 use crate::report::{EventId, ExecId, ExecType, Execution, Stamp};
-use crate::requests::RequestIds;
 use crate::session::Session;
 
 #[derive(Debug, Serialize, Deserialize)]

@@ -7,7 +7,7 @@ use foldhash::{HashMap, HashSet};
 use rialto_protocol::types::{FirmId, Nanos};
 use serde::{Deserialize, Serialize};
 
-use crate::rejection::{Rejection, reject};
+use crate::order_entry::rejection::{Rejection, reject};
 
 const STOPPED: Rejection =
     Rejection::new(reject::ACCOUNT, "the exchange has stopped the firm, and takes no orders of it");

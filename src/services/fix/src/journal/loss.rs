@@ -7,7 +7,7 @@ use std::fs;
 use std::io::{self, ErrorKind};
 use std::path::Path;
 
-use rialto_runtime::sys::atomic_file::{UNRESTRICTED, replace};
+use rialto_runtime::sys::disk::atomic_file::{UNRESTRICTED, replace};
 
 use crate::Failure;
 

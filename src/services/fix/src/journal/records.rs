@@ -394,7 +394,7 @@ impl Records {
         self.file.sync_all()?;
         std::fs::rename(self.path.with_extension("new"), &self.path)?;
         *old = self;
-        rialto_runtime::sys::file::sync_name(&old.path)
+        rialto_runtime::sys::disk::file::sync_name(&old.path)
     }
 
     /// Approximate size of the messages below this `MsgSeqNum`.

@@ -6,7 +6,7 @@ use std::path::Path;
 use std::process::Command;
 
 use rialto_harness::{Venue, eventually, succeeds};
-use rialto_runtime::sys::page_cache::simulate_new_mount;
+use rialto_runtime::sys::disk::page_cache::simulate_new_mount;
 
 use crate::Broker;
 use crate::site::{FixVenue, SESSIONS, session};

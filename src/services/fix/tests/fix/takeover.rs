@@ -6,7 +6,7 @@ use std::process::Command;
 use rialto_config::venue::{Endpoint, Program};
 use rialto_harness::fix::{buy, cancel, status};
 use rialto_harness::{Backend, Running, SMALL_MARKET, Venue, eventually, signal, succeeds};
-use rialto_runtime::sys::page_cache::simulate_new_mount;
+use rialto_runtime::sys::disk::page_cache::simulate_new_mount;
 
 use crate::venue::{Dealer, await_mark, keeping_market, plan};
 

@@ -7,7 +7,7 @@ use std::os::unix::fs::{MetadataExt as _, OpenOptionsExt as _};
 use std::path::{Path, PathBuf};
 
 use rialto_reports::{Decision, OpenKey, People, ReportError};
-use rialto_runtime::sys::file::sync_output;
+use rialto_runtime::sys::disk::file::sync_output;
 use serde_json::Value as Json;
 
 use super::database::Database;

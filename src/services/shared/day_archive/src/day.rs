@@ -14,8 +14,8 @@ use rialto_event_store::trades::Origin;
 use rialto_event_store::{Causes, LogWalk, WalkStart};
 use rialto_protocol::types::event::{DayEnded, Event, EventHeader};
 use rialto_protocol::types::{Date, Position, Record as _, SessionId};
-use rialto_runtime::sys::file::sync_directory;
-use rialto_runtime::sys::page_cache::PAGE_CACHE_FILE;
+use rialto_runtime::sys::disk::file::sync_directory;
+use rialto_runtime::sys::disk::page_cache::PAGE_CACHE_FILE;
 use serde::{Deserialize, Serialize};
 
 use crate::copy::{self, Copied, Reach};

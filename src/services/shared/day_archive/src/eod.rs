@@ -9,7 +9,7 @@ use std::{fs, thread};
 use rialto_event_store::manifest::{LOST, is_session};
 use rialto_event_store::{Cursor, LogWalk, Place, Reader, WalkStart};
 use rialto_protocol::types::event::Event;
-use rialto_runtime::sys::file::{DirectoryLock, create_directory, sync_directory};
+use rialto_runtime::sys::disk::file::{DirectoryLock, create_directory, sync_directory};
 
 use crate::day::Day;
 pub use crate::day::PART_EVENTS;

@@ -17,7 +17,7 @@ use parquet::file::properties::{EnabledStatistics, WriterProperties, WriterPrope
 use parquet::file::reader::{FileReader, RowGroupReader, SerializedFileReader};
 use parquet::file::writer::SerializedFileWriter;
 use parquet::schema::types::ColumnPath;
-use rialto_runtime::sys::file::drop_cached;
+use rialto_runtime::sys::disk::file::drop_cached;
 use rialto_text::hex;
 use ring::digest::{Context, SHA256};
 

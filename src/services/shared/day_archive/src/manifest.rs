@@ -8,7 +8,7 @@ use std::path::Path;
 use rialto_event_store::manifest::{MANIFEST, Sealed, WRONG_HASH, seal};
 use rialto_event_store::{LogWalk, WalkStart};
 use rialto_protocol::types::{Position, stored};
-use rialto_runtime::sys::atomic_file::{UNRESTRICTED, replace_with};
+use rialto_runtime::sys::disk::atomic_file::{UNRESTRICTED, replace_with};
 use serde::{Deserialize, Serialize};
 
 use crate::ArchiveError;

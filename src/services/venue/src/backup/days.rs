@@ -7,7 +7,7 @@ use std::os::unix::fs::{MetadataExt as _, PermissionsExt as _, lchown};
 use std::path::Path;
 
 use rialto_event_store::manifest::{CLOSING, MANIFEST, Summary};
-use rialto_runtime::sys::file::{create_directory, sync_directory};
+use rialto_runtime::sys::disk::file::{create_directory, sync_directory};
 
 use super::Filling;
 use super::manifest::{Sum, copy, open, write_new};

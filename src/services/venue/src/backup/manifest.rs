@@ -9,7 +9,7 @@ use std::path::{Component, Path, PathBuf};
 
 use rialto_event_store::manifest::{Sealed, seal};
 use rialto_event_store::{Identity, LogRange, StoreError};
-use rialto_runtime::sys::file::{create_directory, sync_directory};
+use rialto_runtime::sys::disk::file::{create_directory, sync_directory};
 use rialto_runtime::sys::owner::as_root;
 use rialto_text::hex;
 use serde::{Deserialize, Serialize};

@@ -29,8 +29,8 @@ use rialto_event_store::{Control, Identity, LogRange, Reader};
 use rialto_node::{LAST_BACKUP, OnLoss, has_begun, recover_log};
 use rialto_protocol::types::Nanos;
 use rialto_runtime::agent::real_time;
-use rialto_runtime::sys::atomic_file::rewrite;
-use rialto_runtime::sys::file::{create_directory_with, sync_directory};
+use rialto_runtime::sys::disk::atomic_file::rewrite;
+use rialto_runtime::sys::disk::file::{create_directory_with, sync_directory};
 use rialto_runtime::sys::owner::{as_root, is_root};
 use rusqlite::{Connection, OpenFlags};
 

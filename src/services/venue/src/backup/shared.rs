@@ -9,7 +9,7 @@ use std::path::{Path, PathBuf};
 use std::{fs, io};
 
 use rialto_console::eprintln;
-use rialto_runtime::sys::file::create_directory;
+use rialto_runtime::sys::disk::file::create_directory;
 
 use super::manifest::{Sum, summed};
 

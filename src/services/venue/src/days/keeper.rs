@@ -14,8 +14,8 @@ use rialto_control_plane::files::about;
 use rialto_control_plane::registry::Table;
 use rialto_control_plane::{ControlPlane, Events};
 use rialto_event_store::manifest::{CLOSING, sessions};
-use rialto_runtime::sys::atomic_file::replace_by_copy;
-use rialto_runtime::sys::file::{create_directory, sync_directory};
+use rialto_runtime::sys::disk::atomic_file::replace_by_copy;
+use rialto_runtime::sys::disk::file::{create_directory, sync_directory};
 use rialto_runtime::sys::process::give_way;
 use tracing::{info, warn};
 

@@ -14,8 +14,8 @@ use rialto_config::ScrubPace;
 use rialto_event_store::manifest::{CLOSING, MANIFEST, Summary, sessions};
 use rialto_event_store::scrub::ScrubRecord;
 use rialto_runtime::agent::real_time;
+use rialto_runtime::sys::disk::uncached::Uncached;
 use rialto_runtime::sys::process::give_way;
-use rialto_runtime::sys::uncached::Uncached;
 use tracing::{error, info};
 
 use crate::backup::manifest::summed;

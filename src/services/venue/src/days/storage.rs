@@ -7,7 +7,7 @@ use std::{io, thread};
 
 use rialto_control_plane::copies::{State, Verified};
 use rialto_runtime::sync::lock;
-use rialto_runtime::sys::file::free_bytes;
+use rialto_runtime::sys::disk::file::free_bytes;
 use rialto_runtime::sys::process::give_way;
 
 use super::scrub::DayScrub;

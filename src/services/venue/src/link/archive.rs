@@ -19,7 +19,9 @@ use rialto_day_archive::eod::next_session;
 use rialto_event_store::manifest::{CLOSING, MANIFEST, Part, Sealed, Summary, newest_first};
 use rialto_event_store::{Cursor, Identity, Place, Reader};
 use rialto_protocol::types::Position;
-use rialto_runtime::sys::file::{DirectoryLock, create_directory, free_bytes, sync_directory};
+use rialto_runtime::sys::disk::file::{
+    DirectoryLock, create_directory, free_bytes, sync_directory,
+};
 use serde::{Deserialize, Serialize};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::task::block_in_place;

@@ -22,7 +22,7 @@ use rialto_config::Config;
 use rialto_config::venue::{Endpoint, Venue};
 use rialto_control_plane::requests::{link_socket, socket};
 use rialto_control_plane::{ControlPlane, signals};
-use rialto_runtime::sys::listener;
+use rialto_runtime::sys::network::listener;
 use rialto_runtime::sys::process::raise_file_limit;
 use tokio::net::{TcpListener, UnixListener};
 use tokio::sync::Semaphore;

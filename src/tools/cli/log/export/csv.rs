@@ -7,8 +7,8 @@ use std::path::{Path, PathBuf};
 
 use rialto_event_store::LogRecord;
 use rialto_event_store::fields::{Content, Field, Value};
-use rialto_runtime::sys::atomic_file::{PRIVATE, Replacement};
-use rialto_runtime::sys::file::sync_name;
+use rialto_runtime::sys::disk::atomic_file::{PRIVATE, Replacement};
+use rialto_runtime::sys::disk::file::sync_name;
 use rialto_text::csv::{as_text, is_formula};
 
 use super::super::LogError;

@@ -123,7 +123,7 @@ impl FromStr for Listen {
 impl Listen {
     pub(crate) fn open(self) -> Result<std::net::TcpListener, Failure> {
         let listener = match self {
-            Self::On(address) => rialto_runtime::sys::listener::listen(address)
+            Self::On(address) => rialto_runtime::sys::network::listener::listen(address)
                 .map_err(|source| Failure::Listen { address, source })?,
             Self::Inherited => io::stdin().as_fd().try_clone_to_owned()?.into(),
         };

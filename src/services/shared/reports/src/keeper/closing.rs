@@ -8,7 +8,7 @@ use std::io::{self, BufRead, BufReader, BufWriter, Write};
 use std::path::Path;
 
 use rialto_event_store::manifest::CLOSING;
-use rialto_runtime::sys::atomic_file::{UNRESTRICTED, replace_with};
+use rialto_runtime::sys::disk::atomic_file::{UNRESTRICTED, replace_with};
 use serde_json::Value as Json;
 
 use crate::ReportError;

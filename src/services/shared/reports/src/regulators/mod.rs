@@ -14,8 +14,8 @@ use std::io::Write as _;
 use std::path::{Path, PathBuf};
 
 use rialto_protocol::types::{Date, Nanos};
-use rialto_runtime::sys::atomic_file::{PRIVATE, Replacement};
-use rialto_runtime::sys::file::create_directory;
+use rialto_runtime::sys::disk::atomic_file::{PRIVATE, Replacement};
+use rialto_runtime::sys::disk::file::create_directory;
 
 use self::events::Events;
 use self::line::{KINDS, Lines};
