@@ -16,15 +16,15 @@ echo "RIALTO_SEED=$RIALTO_SEED"
 # The tests that make their inputs from RIALTO_SEED, which is always the same in the other tiers.
 SEEDED='binary(=fuzz) | binary(=event_store) | package(=rialto-net) | package(=rialto-lab)'
 SEEDED+=' | package(=rialto-local) | package(=rialto-workloads)'
-SEEDED+=' | package(=rialto-harness) | test(/^(lived_in|ends|fairness|regulators)::/)'
-SEEDED+=' | binary(=node) & test(/^(lossy|sessions|bad_input|one_bad_file|recovery|upgrade)::/)'
+SEEDED+=' | package(=rialto-harness) | test(/^(lived_in|orders::ends|fairness|regulators)::/)'
+SEEDED+=' | binary(=node) & test(/::(lossy|tcp|bad_input|one_bad_file|recovery|upgrade)::/)'
 # Those that get their inputs from proptest.
 PROPERTIES='package(=rialto-engine) | package(=rialto-protocol) | package(=rialto-gateway)'
 # The tests of venues with several hosts.
 CLUSTERS='package(=rialto-venue) & kind(test) - test(/^(namespaces|released|confinement|reload|safeguards)::/)'
 # One binds the card's address in the kernel, and one compares files that name each host's card.
 CLUSTERS+=' - test(another_program_answers_at_its_address) - test(a_wiped_founder_joins)'
-CLUSTERS+=' | binary(=fix) & test(/^(failover|night)::/) | binary(=desk) & test(/^cluster::/)'
+CLUSTERS+=' | binary(=fix) & test(/^(outages::failover|night)::/) | binary(=desk) & test(/^cluster::/)'
 
 # check_disks FILE_SYSTEM THREADS DURABILITY CUTS FAULTS: one run of the checker, with CUTS power
 # cuts before these faults. Two of three cuts hit all hosts, and each loses all or some of the writes

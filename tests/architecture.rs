@@ -2,21 +2,21 @@
 //! deterministic core must not use. Reads the source as text and understands only as much Rust as
 //! that needs.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::path::{Path, PathBuf};
 
-/// All crates in `src` by package name, from bottom to top. A crate may depend on those in lower
-/// layers only, wherever its folder lies.
+/// All crates in `src` and `tests` by package name, from bottom to top. A crate may depend on those
+/// in lower layers only, wherever its folder lies.
 const LAYERS: &[&[&str]] = &[
     // The node.
     &["protocol", "text"],
-    &["runtime", "manual"],
+    &["runtime", "console"],
     &["net", "event-store"],
     &["engine", "gateway", "sequencer", "consensus", "client"],
     &["market-data"],
     &["config"],
-    &["control-plane", "restart", "meanings"],
+    &["control-plane", "restart"],
     &["node", "admin"],
     // The tools of `rialto`. Replay and sandbox are below the lab, which has the simulator.
     &["traders", "workloads"],
@@ -28,7 +28,7 @@ const LAYERS: &[&[&str]] = &[
     SERVICE_LIBRARIES,
     SERVICES,
     // Programs and libraries that only test.
-    &["site"],
+    &["harness"],
     &["checker"],
 ];
 
@@ -36,8 +36,8 @@ const LAYERS: &[&[&str]] = &[
 const SERVICE_LIBRARIES: &[&str] = &["broker", "reports", "day-archive"];
 /// The programs around the node. They are one layer, so none depends on another.
 const SERVICES: &[&str] = &["api", "archive", "desk", "fix", "hw", "reporter", "top", "venue"];
-/// The folders of the services and their libraries.
-const SERVICE_FOLDERS: &[&str] = &["src/services", "src/libraries"];
+/// The folder of the services and their libraries.
+const SERVICES_FOLDER: &str = "src/services";
 
 /// Layers inside crates: a folder, and the only names of its crate that it may import besides
 /// itself.
@@ -96,13 +96,14 @@ const NONDETERMINISTIC_NAMES: &[&str] = &[
     "rand",
 ];
 
+const FILES_MAX: usize = 23;
 const LINES_MAX: usize = 1_200;
 const COLUMNS_MAX: usize = 100;
 
 #[test]
 fn crates_depend_only_on_lower_layers() {
     let mut broken = Vec::new();
-    let folders = packages_under("src");
+    let folders = layered_packages();
     for folder in &folders {
         let own = layer(&package_name(folder));
         assert!(own.is_some(), "{folder} is in no layer");
@@ -154,8 +155,38 @@ fn stages_never_import_each_other() {
 
 #[test]
 fn the_layer_of_the_services_is_their_folder() {
-    let names: Vec<_> = packages_under("src/services").iter().map(|it| package_name(it)).collect();
-    assert_eq!(names, SERVICES);
+    let names = packages_under(SERVICES_FOLDER).into_iter().map(|folder| package_name(&folder));
+    let all = SERVICES.iter().chain(SERVICE_LIBRARIES).map(ToString::to_string);
+    assert_eq!(names.collect::<BTreeSet<_>>(), all.collect());
+}
+
+#[test]
+fn each_crate_is_named_after_its_folder_and_lies_in_no_other() {
+    let folders = layered_packages();
+    for folder in &folders {
+        let name = package_name(folder).replace('-', "_");
+        assert!(Path::new(folder).ends_with(&name), "{folder} has the crate {name}");
+        assert_eq!(packages_under(folder), [folder.as_str()]);
+    }
+}
+
+#[test]
+fn a_module_with_submodules_is_the_mod_rs_of_their_folder() {
+    let files = rust_files(SOURCES).into_iter().map(|file| file.path);
+    let beside = files.filter(|path| root().join(path).with_extension("").is_dir());
+    assert_none(&beside.collect::<Vec<_>>());
+}
+
+#[test]
+fn no_folder_has_dozens_of_source_files() {
+    let mut counts = BTreeMap::<_, usize>::new();
+    for path in SOURCES.iter().flat_map(|folder| files_under(Path::new(folder))) {
+        if path.extension().is_some_and(|end| end == "rs" || end == "js") {
+            *counts.entry(path.parent().unwrap().display().to_string()).or_default() += 1;
+        }
+    }
+    counts.retain(|_, count| *count > FILES_MAX);
+    assert!(counts.is_empty(), "divide these folders by subject: {counts:?}");
 }
 
 #[test]
@@ -170,7 +201,7 @@ fn the_program_of_the_node_links_no_service_and_none_of_their_libraries() {
 fn services_and_their_libraries_link_no_tool() {
     let tools: Vec<_> = packages_under("src/tools").iter().map(|it| package_name(it)).collect();
     let mut broken = Vec::new();
-    for folder in SERVICE_FOLDERS.iter().flat_map(|folder| packages_under(folder)) {
+    for folder in packages_under(SERVICES_FOLDER) {
         for used in dependencies(&folder) {
             if tools.contains(&used) {
                 broken.push(format!("{folder} links {used}"));
@@ -183,7 +214,7 @@ fn services_and_their_libraries_link_no_tool() {
 #[test]
 fn no_service_but_that_of_backups_and_restores_links_the_node() {
     // The layers keep all other crates that a service may link from linking it.
-    let folders = SERVICE_FOLDERS.iter().flat_map(|folder| packages_under(folder));
+    let folders = packages_under(SERVICES_FOLDER).into_iter();
     let linking: Vec<_> = folders.filter(|folder| dependencies(folder).contains("node")).collect();
     assert_eq!(linking, ["src/services/venue"]);
 }
@@ -199,7 +230,7 @@ fn services_reach_their_node_only_through_the_control_plane() {
         ("signal_hook", "signals"),
     ];
     let mut broken = Vec::new();
-    for file in production_files(SERVICE_FOLDERS) {
+    for file in production_files(&[SERVICES_FOLDER]) {
         let used = OLD_WAYS.iter().filter(|(old, _)| file.text.contains(old));
         broken.extend(used.map(|(old, new)| format!("{}: {old}; use {new}", file.path)));
     }
@@ -210,8 +241,9 @@ fn services_reach_their_node_only_through_the_control_plane() {
 #[test]
 fn a_new_kind_of_event_breaks_the_build_of_every_reader() {
     let mut broken = Vec::new();
+    let readers = production_files(&["src", "tests/checker", "tests/harness"]);
     // Workloads read only the answers to their own orders.
-    for file in production_files(&["src"]).filter(|file| !file.path.contains("/workloads/")) {
+    for file in readers.filter(|file| !file.path.contains("/workloads/")) {
         // The indentations of the arms of the open matches on events.
         let mut arms = BTreeSet::new();
         for (index, line) in file.code.lines().enumerate() {
@@ -320,6 +352,11 @@ fn assert_none(broken: &[String]) {
 
 fn layer(name: &str) -> Option<usize> {
     LAYERS.iter().position(|layer| layer.contains(&name))
+}
+
+/// The folders of the packages that [`LAYERS`] orders.
+fn layered_packages() -> Vec<String> {
+    ["src", "tests"].into_iter().flat_map(packages_under).collect()
 }
 
 /// The folders of the packages under `folder`.

@@ -16,8 +16,8 @@
     reason = "a harness fails its test by a panic, and tests ignore many results"
 )]
 
+mod bare;
 mod broker;
-mod cluster;
 mod command;
 pub mod commands;
 mod config;
@@ -26,8 +26,6 @@ mod deadlines;
 pub mod fix;
 pub mod history;
 pub mod http;
-mod market;
-mod node;
 pub mod pipeline;
 mod plan;
 mod port;
@@ -37,7 +35,6 @@ mod random;
 mod running;
 mod scratch;
 mod session;
-mod site;
 mod switch;
 mod venue;
 mod wait;
@@ -53,28 +50,26 @@ use rialto_config::secrets::PortSecrets;
 use rialto_event_store::Reader;
 use rialto_protocol::types::{PortName, PortSecret};
 
-pub use {
-    broker::{Broker, WAYS, immediate, order, price, said},
-    cluster::{FAILOVER_MS, QUICK_MS, STEADY_MS, counter},
-    command::{
-        Outcome, command, exit_of, fails, installed, must_end, must_say, output, prints, python,
-        rialto, run, signal, succeeds, tied,
-    },
-    config::NodeConfig,
-    deadlines::keep_users_deadlines,
-    http::Caller,
-    node::Node,
-    plan::{Backend, Transport, VenuePlan},
-    port::Port,
-    random::Random,
-    running::Running,
-    scratch::Scratch,
-    session::Session,
-    site::{COMPOSITE, CONNECTIONS_MAX, Logs, PLACEMENTS, Setup, Site, Small},
-    switch::Switch,
-    venue::Venue,
-    wait::{SOON, eventually, poll, wait_for},
+pub use bare::cluster::{FAILOVER_MS, QUICK_MS, STEADY_MS, counter};
+pub use bare::node::Node;
+pub use bare::site::{COMPOSITE, CONNECTIONS_MAX, Logs, PLACEMENTS, Setup, Site, Small};
+pub use broker::{Broker, WAYS, immediate, order, price, said};
+pub use command::{
+    Outcome, command, exit_of, fails, installed, must_end, must_say, output, prints, python,
+    rialto, run, signal, succeeds, tied,
 };
+pub use config::NodeConfig;
+pub use deadlines::keep_users_deadlines;
+pub use http::Caller;
+pub use plan::{Backend, Transport, VenuePlan};
+pub use port::Port;
+pub use random::Random;
+pub use running::Running;
+pub use scratch::Scratch;
+pub use session::Session;
+pub use switch::Switch;
+pub use venue::Venue;
+pub use wait::{SOON, eventually, poll, wait_for};
 
 /// The text of `hwconfig/market-small.toml`.
 pub const SMALL_MARKET: &str = include_str!("../../../hwconfig/market-small.toml");

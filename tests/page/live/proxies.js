@@ -1,5 +1,5 @@
 // A customer behind real proxies:   node live/proxies.js NAME "ADDRESS..."
-// `src/services/api/tests/api/proxies.rs` starts them, and plays the exchange: each line of output
+// `src/services/api/tests/api/access/proxies.rs` starts them, and plays the exchange: each line of output
 // asks it for an act, and it answers on standard input. The last address is HAProxy's.
 
 import assert from 'node:assert/strict';

@@ -2,8 +2,8 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { announcementsOf } from '../../../src/services/api/page/app/corporate-actions.js';
 import { Model } from '../../../src/services/api/page/app/model.js';
-import { News, byUrgency, noticeOf } from '../../../src/services/api/page/app/news.js';
-import { outcomeOf } from '../../../src/services/api/page/app/order.js';
+import { News, byUrgency, noticeOf } from '../../../src/services/api/page/app/orders/news.js';
+import { outcomeOf } from '../../../src/services/api/page/app/orders/order.js';
 
 /** @import { Order } from '../../../src/services/api/page/messages' */
 

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { Book } from '../../../src/services/api/page/app/book.js';
-import { estimateOf } from '../../../src/services/api/page/app/estimate.js';
+import { estimateOf } from '../../../src/services/api/page/app/orders/estimate.js';
 import {
   validateOrder,
   decimalsAt,
@@ -11,7 +11,7 @@ import {
   stepPrice,
   stepQuantity,
   termsOf,
-} from '../../../src/services/api/page/app/order.js';
+} from '../../../src/services/api/page/app/orders/order.js';
 
 /** @type {import('../../../src/services/api/page/messages').Instrument} */
 const GLAS = {

@@ -1,6 +1,6 @@
 // An instrument, put together from the stream's rows, which have only the fields that changed.
 
-import { decimalsAt } from './order.js';
+import { decimalsAt } from './orders/order.js';
 
 /** @import { Instrument, InstrumentRow } from '../messages' */
 

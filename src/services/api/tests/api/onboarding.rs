@@ -10,8 +10,8 @@ use rialto_harness::{Scratch, VenuePlan, prints, wait_for};
 use rialto_reports::{Filter, Location, OpenKey, Reporter, Reports};
 use serde_json::{Value, json};
 
+use crate::access::rights::browser;
 use crate::documents::example;
-use crate::rights::browser;
 use crate::site::{ApiVenue, plan};
 use crate::trading::order;
 

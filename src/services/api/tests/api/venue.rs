@@ -8,7 +8,7 @@ use rialto_harness::websocket::{ending, hear, subscribed};
 use rialto_harness::{Venue, eventually, wait_for};
 use tungstenite::Error;
 
-use crate::rights::browser;
+use crate::access::rights::browser;
 use crate::site::plan;
 use crate::trading::order;
 

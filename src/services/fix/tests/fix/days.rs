@@ -9,8 +9,8 @@ use rialto_harness::process::suspend;
 
 use crate::Broker;
 use crate::client::{Client, value};
+use crate::orders::trading::beta_offers;
 use crate::site::FixVenue;
-use crate::trading::beta_offers;
 
 /// Type, state, id, executed and open shares of a report. The firm's drop copy must have the same.
 fn both(client: &mut Client, copies: &mut Broker) -> [String; 5] {

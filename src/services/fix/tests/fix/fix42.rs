@@ -4,8 +4,8 @@ use rialto_harness::eventually;
 use rialto_harness::fix::{Message, buy, cancel, replace, status};
 
 use crate::Broker;
+use crate::orders::trading::beta_offers;
 use crate::site::{FixVenue, SESSIONS, in_venue};
-use crate::trading::beta_offers;
 
 /// A site whose sessions of FIX 4.4 have this version instead.
 pub(crate) fn site_of(version: &str) -> FixVenue {

@@ -3,8 +3,8 @@
 use rialto_harness::fix::{Message, buy, now};
 
 use crate::Broker;
+use crate::orders::trading::beta_offers;
 use crate::site::FixVenue;
-use crate::trading::beta_offers;
 
 #[test]
 fn a_book_is_sent_whole_and_then_as_it_changes() {

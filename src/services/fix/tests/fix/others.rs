@@ -8,8 +8,8 @@ use crate::client::{Client, value};
 use crate::dictionary::{OURS, STANDARD};
 use crate::fix42::site_of;
 use crate::log::{Fact, facts};
+use crate::orders::trading::beta_offers;
 use crate::site::FixVenue;
-use crate::trading::beta_offers;
 
 /// The reports must be what the log has: each event once, in its order.
 fn compare(reports: &[Vec<String>], facts: &[Fact], orders: usize) {

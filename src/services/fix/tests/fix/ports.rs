@@ -4,8 +4,8 @@ use rialto_config::venue::Program;
 use rialto_harness::fix::{buy, cancel, status};
 use rialto_harness::{SMALL_MARKET, Venue, VenuePlan, eventually};
 
-use crate::failover::hand_over;
-use crate::takeover::sell;
+use crate::outages::failover::hand_over;
+use crate::outages::takeover::sell;
 use crate::venue::{Dealer, keeping_market, plan};
 
 /// A session as the `init` of release 0.1.7 wrote it.

@@ -103,7 +103,7 @@ fn orders_make_bars_of_rate_and_latency_and_stages_have_the_names_of_the_page() 
         heading.starts_with("0 orders/s") && heading.contains("- median")
     });
     let screen = refresh().join("\n");
-    let page = include_str!("../../../api/page/app/panels/stages.js");
+    let page = include_str!("../../../api/page/app/panels/system/stages.js");
     let names = page.split("name: '").skip(1).filter_map(|rest| rest.split('\'').next());
     assert_eq!(names.filter(|name| screen.contains(&format!("  {name}  "))).count(), 7, "{screen}");
 }

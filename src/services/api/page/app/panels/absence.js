@@ -1,14 +1,14 @@
 // Reads what no snapshot has: the orders that ended while the page was not listening, busted fills,
 // and the dividends and splits that were carried out.
 
-import { FILLS_MAX } from '../blotter.js';
+import { FILLS_MAX } from '../orders/blotter.js';
 import { messageOf } from '../dom.js';
 import { isRemoved, statusOf } from '../exchange.js';
-import { bustedOf } from '../order.js';
+import { bustedOf } from '../orders/order.js';
 import { FILLS, HISTORY_LAG_MS, ORDERS, readPages } from '../pages.js';
 
 /** @import { Entitlement, Fill, Order } from '../../messages' */
-/** @typedef {Required<import('../blotter.js').Missed>} Missed */
+/** @typedef {Required<import('../orders/blotter.js').Missed>} Missed */
 
 /** How far back the entry of an order may be that ended before this trading day. */
 const PAST_MS = 90 * 86_400_000;

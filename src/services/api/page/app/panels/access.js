@@ -5,7 +5,7 @@ import { REQUEST_TIMEOUT_MS, codeOf, pause } from '../exchange.js';
 import { hex } from '../format.js';
 import { FieldError, onValidSubmit } from '../forms.js';
 import { poll } from '../poll.js';
-import { confirmed } from '../presses.js';
+import { confirmed } from '../orders/presses.js';
 import { beginSignOut, isSigningOut, pursueSignOut } from '../sign-out.js';
 import { NEEDS_TLS, SUSPENDED } from '../standing.js';
 import { forget, stored } from '../storage.js';

@@ -14,12 +14,12 @@ import {
   termsOf,
   validateOrder,
   warningsOf,
-} from '../order.js';
-import { confirmed } from '../presses.js';
+} from '../orders/order.js';
+import { confirmed } from '../orders/presses.js';
 import { showProblem } from './order-problem.js';
 
 /** @import { Instrument, Order, Terms } from '../../messages' */
-/** @import { ValidationError } from '../order.js' */
+/** @import { ValidationError } from '../orders/order.js' */
 /**
  * `protection` is in basis points from a stop price to its limit, once that is known.
  *

@@ -1,14 +1,14 @@
 // Shows the notices, and the requests that are slow or in doubt, in every view.
 
-import { cancelIdOf } from '../cancellation.js';
+import { cancelIdOf } from '../orders/cancellation.js';
 import { byId } from '../dom.js';
 import { clock, day } from '../format.js';
-import { NOTICES_MAX, byUrgency, hasNewFill, noticeOf } from '../news.js';
-import { presentOf } from '../present.js';
+import { NOTICES_MAX, byUrgency, hasNewFill, noticeOf } from '../orders/news.js';
+import { presentOf } from '../orders/present.js';
 import { SUSPENDED } from '../standing.js';
 
-/** @import { Notice } from '../news.js' */
-/** @import { PendingRequest } from '../pending.js' */
+/** @import { Notice } from '../orders/news.js' */
+/** @import { PendingRequest } from '../orders/pending.js' */
 
 const SHOWN_MS = 8_000;
 /** Of each kind of notice. More would cover a phone's screen. */

@@ -6,7 +6,7 @@ import { write } from '../dom.js';
  * Puts a problem below its field, or else below the form's buttons, and scrolls it into view.
  *
  * @param {HTMLFormElement} form
- * @param {import('../order.js').ValidationError | null} problem null removes it
+ * @param {import('../orders/order.js').ValidationError | null} problem null removes it
  */
 export function showProblem(form, problem) {
   const line = /** @type {Element} */ (form.querySelector('.problem'));

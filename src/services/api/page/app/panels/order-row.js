@@ -2,7 +2,7 @@
 
 import { write } from '../dom.js';
 import { average, clock, day, exact, words } from '../format.js';
-import { isOpen, outcomeOf } from '../order.js';
+import { isOpen, outcomeOf } from '../orders/order.js';
 
 /** @import { Fill, Order } from '../../messages' */
 /** @import { Cells } from '../dom.js' */
