@@ -29,7 +29,7 @@ fn echoes_and_multicast_arrive_over_af_packet() {
 #[test]
 fn echoes_and_multicast_arrive_over_af_xdp() {
     // A user's namespace gives no permission for this.
-    let user = std::fs::metadata("/proc/self").unwrap().uid();
+    let user = rialto::sys::owner::user();
     assert_eq!(user, 0, "net_af_xdp loads a program into the kernel: run this test as root");
     echo_story("net_af_xdp0,iface=rialto0");
 }

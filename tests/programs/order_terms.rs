@@ -18,7 +18,7 @@ const OUCH_5_ONLY: &str = "discretion_price discretion_price_type discretion_peg
 
 /// A place, its files or folders in `src`, and the terms that it deliberately leaves out.
 const PLACES: &[(&str, &str, &[&str])] = &[
-    ("OUCH 5.0", "protocol/wire/ouch/convert.rs", &[]),
+    ("OUCH 5.0", "protocol/wire/ouch/convert/mod.rs", &[]),
     (
         "OUCH 4.2 orders",
         "protocol/wire/ouch42/inbound.rs",
@@ -34,12 +34,12 @@ const PLACES: &[(&str, &str, &[&str])] = &[
     ),
     (
         "the engine's checks",
-        "engine/order_manager/checks.rs",
+        "engine/order_manager/admission/checks.rs",
         &["bbo_weight customer_type orig_user_ref_num route"],
     ),
     (
         "the checks of terms, and the fast path",
-        "engine/order_manager/terms.rs",
+        "engine/order_manager/admission/terms.rs",
         &[
             "account bbo_weight capacity cl_ord_id customer_type firm group_id locate_broker",
             "orig_user_ref_num price self_match shares_located symbol user_ref_idx user_ref_num",
@@ -83,7 +83,7 @@ const PLACES: &[(&str, &str, &[&str])] = &[
     ),
     (
         "rialto client",
-        "tools/cli/client client/terms.rs",
+        "tools/cli/client client/strategy/terms.rs",
         &["bbo_weight capacity cross_type customer_type group_id route"],
     ),
 ];

@@ -5,32 +5,20 @@
 //! many operations.
 
 use rialto_protocol::types::Nanos;
+use rustix::time::ClockId;
+
+use super::clock::read;
 
 /// The CPU time of the calling thread so far.
-///
-/// # Panics
-/// If the kernel lacks this clock, which every Linux has.
 #[must_use]
 pub fn thread_cpu_time() -> Nanos {
-    read(libc::CLOCK_THREAD_CPUTIME_ID)
+    read(ClockId::ThreadCPUTime)
 }
 
 /// The CPU time of all threads of this process so far.
-///
-/// # Panics
-/// If the kernel lacks this clock, which every Linux has.
 #[must_use]
 pub fn process_cpu_time() -> Nanos {
-    read(libc::CLOCK_PROCESS_CPUTIME_ID)
-}
-
-fn read(clock: libc::clockid_t) -> Nanos {
-    let mut time = libc::timespec { tv_sec: 0, tv_nsec: 0 };
-    // SAFETY: the call writes one `timespec`, which is valid during the call.
-    let status = unsafe { libc::clock_gettime(clock, &raw mut time) };
-    assert_eq!(status, 0, "clock {clock}: {}", std::io::Error::last_os_error());
-    let whole = Nanos::from_secs(time.tv_sec.cast_unsigned());
-    Nanos(whole.0 + time.tv_nsec.cast_unsigned())
+    read(ClockId::ProcessCPUTime)
 }
 
 #[cfg(test)]

@@ -12,8 +12,7 @@ static IS_SPARING: AtomicBool = AtomicBool::new(false);
 /// are no huge pages. This also applies to processes that it starts.
 pub fn spare() {
     IS_SPARING.store(true, Ordering::Relaxed);
-    // SAFETY: takes only numbers. If the kernel refuses, it may use huge pages.
-    unsafe { libc::prctl(libc::PR_SET_THP_DISABLE, 1, 0, 0, 0) };
+    let _may_use_huge_pages = rustix::thread::disable_transparent_huge_pages(true);
     #[cfg(target_env = "gnu")]
     map_large_blocks();
 }
@@ -89,14 +88,14 @@ pub fn prefetch_in<T>(slice: &[T], index: usize) {
 /// As [`prefetch`], for an address that need not be valid.
 #[inline]
 pub fn prefetch_at<T>(place: *const T) {
-    #[cfg(target_arch = "x86_64")]
-    {
-        use std::arch::x86_64::{_MM_HINT_T0, _mm_prefetch};
-        // SAFETY: a prefetch has no visible effect and does not fault at any address.
-        unsafe { _mm_prefetch::<_MM_HINT_T0>(place.cast()) };
+    cfg_select! {
+        target_arch = "x86_64" => {
+            use std::arch::x86_64::{_MM_HINT_T0, _mm_prefetch};
+            // SAFETY: a prefetch has no visible effect and does not fault at any address.
+            unsafe { _mm_prefetch::<_MM_HINT_T0>(place.cast()) };
+        }
+        _ => { let _ = place; }
     }
-    #[cfg(not(target_arch = "x86_64"))]
-    let _ = place;
 }
 
 /// Requests huge pages for the whole capacity of `memory`. If the kernel refuses, it uses small

@@ -9,20 +9,30 @@ use std::os::unix::fs::MetadataExt as _;
 use std::path::Path;
 use std::sync::OnceLock;
 
-use libc::{c_int, c_long, c_ulong};
+use rustix::process::{
+    geteuid, getuid, parent_process_death_signal, set_parent_process_death_signal,
+};
+use rustix::thread::{
+    CapabilitiesSecureBits, CapabilitySet, CapabilitySets, capabilities,
+    configure_capability_in_ambient_set, set_capabilities, set_capabilities_secure_bits,
+};
 
 /// Whether this process runs as root.
 #[must_use]
 pub fn is_root() -> bool {
-    // SAFETY: has no arguments, and cannot fail.
-    unsafe { libc::geteuid() == 0 }
+    geteuid().is_root()
+}
+
+/// The user as whom this process makes files.
+#[must_use]
+pub fn user() -> u32 {
+    geteuid().as_raw()
 }
 
 /// The user who has started this process, also after [`become_owner`].
 pub(super) fn first_user() -> u32 {
     static USER: OnceLock<u32> = OnceLock::new();
-    // SAFETY: has no arguments, and cannot fail.
-    *USER.get_or_init(|| unsafe { libc::getuid() })
+    *USER.get_or_init(|| getuid().as_raw())
 }
 
 /// If this process is root's, makes it that of the owner of `path`, or of the nearest directory
@@ -56,21 +66,14 @@ pub fn as_root<T>(work: impl FnOnce() -> T) -> T {
     done
 }
 
-fn checked(status: impl Into<c_long>) -> io::Result<()> {
-    if status.into() == 0 { Ok(()) } else { Err(io::Error::last_os_error()) }
+fn checked(status: libc::c_int) -> io::Result<()> {
+    if status == 0 { Ok(()) } else { Err(io::Error::last_os_error()) }
 }
 
 fn become_user(user: u32, group: u32) -> io::Result<()> {
-    const CAPABILITIES_VERSION_3: u32 = 0x2008_0522;
-    let control = |option, first: c_int, second: c_ulong| {
-        let (first, unused): (c_ulong, c_ulong) = (first.cast_unsigned().into(), 0);
-        // SAFETY: the options that are passed below take only numbers.
-        checked(unsafe { libc::prctl(option, first, second, unused, unused) })
-    };
-    let mut at_parents_end: c_int = 0;
-    // SAFETY: the call writes one integer, which outlives it.
-    checked(unsafe { libc::prctl(libc::PR_GET_PDEATHSIG, &raw mut at_parents_end) })?;
-    control(libc::PR_SET_SECUREBITS, libc::SECBIT_NO_SETUID_FIXUP, 0)?;
+    let at_parents_end = parent_process_death_signal()?;
+    set_capabilities_secure_bits(CapabilitiesSecureBits::NO_SETUID_FIXUP)?;
+    // Only the C library changes the ids of all threads.
     // SAFETY: an empty list is not read.
     checked(unsafe { libc::setgroups(0, std::ptr::null()) })?;
     // SAFETY: takes only numbers.
@@ -78,18 +81,13 @@ fn become_user(user: u32, group: u32) -> io::Result<()> {
     // SAFETY: takes only numbers.
     checked(unsafe { libc::setresuid(user, user, user) })?;
     // A change of the user clears this signal.
-    control(libc::PR_SET_PDEATHSIG, at_parents_end, 0)?;
+    set_parent_process_death_signal(at_parents_end)?;
 
     // A node executes itself again, and only ambient capabilities survive that.
-    let mut header = [CAPABILITIES_VERSION_3, 0];
-    let mut sets = [[0_u32; 3]; 2];
-    // SAFETY: this version has a header of two words and two sets of three, which outlive the call.
-    checked(unsafe { libc::syscall(libc::SYS_capget, &raw mut header, &raw mut sets) })?;
-    let sets = sets.map(|[effective, permitted, _inheritable]| [effective, permitted, permitted]);
-    // SAFETY: as above.
-    checked(unsafe { libc::syscall(libc::SYS_capset, &raw mut header, &raw const sets) })?;
-    for capability in 0..64 {
-        let _may_lack_it = control(libc::PR_CAP_AMBIENT, libc::PR_CAP_AMBIENT_RAISE, capability);
+    let own = capabilities(None)?;
+    set_capabilities(None, CapabilitySets { inheritable: own.permitted, ..own })?;
+    for capability in (0..u64::BITS).map(|bit| CapabilitySet::from_bits_retain(1 << bit)) {
+        let _may_lack_it = configure_capability_in_ambient_set(capability, true);
     }
     Ok(())
 }

@@ -5,9 +5,17 @@
 //! other processes.
 
 use std::io;
-use std::os::fd::{AsRawFd, FromRawFd as _, OwnedFd, RawFd};
+use std::os::fd::{AsFd, AsRawFd as _, FromRawFd as _, OwnedFd, RawFd};
 use std::os::unix::process::CommandExt as _;
 use std::process::{Child, Command};
+
+use rustix::fs::Mode;
+use rustix::io::{FdFlags, fcntl_setfd};
+use rustix::process::{
+    Pid, Resource, Rlimit, Signal, getrlimit, kill_process, set_parent_process_death_signal,
+    setpriority_process, setrlimit, umask,
+};
+use rustix::thread::set_no_new_privs;
 
 /// The person who runs this program, for audit trails: the login name, also behind `sudo`. Those
 /// who share a login add their own in `RIALTO_OPERATOR`.
@@ -35,7 +43,7 @@ pub fn execute_again() -> io::Error {
 /// # Errors
 /// An error of the operating system.
 pub fn terminate(child: &mut Child) -> io::Result<()> {
-    signal(child, libc::SIGTERM)
+    signal(child, Signal::TERM)
 }
 
 /// Sends SIGHUP, which asks the child to read its files again.
@@ -43,7 +51,7 @@ pub fn terminate(child: &mut Child) -> io::Result<()> {
 /// # Errors
 /// An error of the operating system.
 pub fn hang_up(child: &mut Child) -> io::Result<()> {
-    signal(child, libc::SIGHUP)
+    signal(child, Signal::HUP)
 }
 
 /// Ignores SIGHUP. A program that this process becomes does so too, until it handles the signal.
@@ -55,10 +63,8 @@ pub fn ignore_hang_ups() {
 /// Keeps other users from all files that this process and its children make, and its group from
 /// writing them. A stricter umask stays.
 pub fn keep_files_private() {
-    // SAFETY: takes only a number, and cannot fail.
-    let before = unsafe { libc::umask(0o077) };
-    // SAFETY: as above.
-    unsafe { libc::umask(before | 0o027) };
+    let before = umask(Mode::from_raw_mode(0o077));
+    umask(before | Mode::from_raw_mode(0o027));
 }
 
 /// Keeps the calling thread, and every program that it becomes, from gaining capabilities or
@@ -67,12 +73,7 @@ pub fn keep_files_private() {
 /// # Errors
 /// An error of the operating system.
 pub fn no_new_privileges() -> io::Result<()> {
-    let (on, unused): (libc::c_ulong, libc::c_ulong) = (1, 0);
-    // SAFETY: takes only numbers.
-    match unsafe { libc::prctl(libc::PR_SET_NO_NEW_PRIVS, on, unused, unused, unused) } {
-        0 => Ok(()),
-        _ => Err(io::Error::last_os_error()),
-    }
+    Ok(set_no_new_privs(true)?)
 }
 
 /// Pauses a child, at any point of its execution.
@@ -80,7 +81,7 @@ pub fn no_new_privileges() -> io::Result<()> {
 /// # Errors
 /// An error of the operating system.
 pub fn pause(child: &mut Child) -> io::Result<()> {
-    signal(child, libc::SIGSTOP)
+    signal(child, Signal::STOP)
 }
 
 /// Resumes a paused child.
@@ -88,20 +89,14 @@ pub fn pause(child: &mut Child) -> io::Result<()> {
 /// # Errors
 /// An error of the operating system.
 pub fn resume(child: &mut Child) -> io::Result<()> {
-    signal(child, libc::SIGCONT)
+    signal(child, Signal::CONT)
 }
 
-fn signal(child: &mut Child, signal: libc::c_int) -> io::Result<()> {
+fn signal(child: &mut Child, signal: Signal) -> io::Result<()> {
     if child.try_wait()?.is_some() {
         return Ok(());
     }
-    let pid = libc::pid_t::try_from(child.id()).map_err(io::Error::other)?;
-    // SAFETY: takes only numbers. The child was not waited for, so its id does not belong to
-    // another process.
-    match unsafe { libc::kill(pid, signal) } {
-        0 => Ok(()),
-        _ => Err(io::Error::last_os_error()),
-    }
+    Ok(kill_process(Pid::from_child(child), signal)?)
 }
 
 /// Gives the calling thread the lowest priority. Also leaves any real-time scheduling class that it
@@ -110,14 +105,10 @@ fn signal(child: &mut Child, signal: libc::c_int) -> io::Result<()> {
 /// # Errors
 /// An error of the operating system.
 pub fn give_way() -> io::Result<()> {
-    const LOWEST: libc::c_int = 19;
+    const LOWEST: i32 = 19;
     leave_real_time()?;
-    // SAFETY: takes only numbers. On Linux this sets the priority of a thread, and 0 means the
-    // calling one.
-    match unsafe { libc::setpriority(libc::PRIO_PROCESS, 0, LOWEST) } {
-        0 => Ok(()),
-        _ => Err(io::Error::last_os_error()),
-    }
+    // On Linux this sets the priority of the calling thread alone.
+    Ok(setpriority_process(None, LOWEST)?)
 }
 
 /// Gives the calling thread the usual scheduling class.
@@ -153,17 +144,9 @@ pub fn leave_no_files() -> io::Result<()> {
 /// # Errors
 /// An error of the operating system.
 pub fn raise_file_limit() -> io::Result<u64> {
-    let mut limit = libc::rlimit { rlim_cur: 0, rlim_max: 0 };
-    // SAFETY: `limit` outlives the call, which only writes it.
-    if unsafe { libc::getrlimit(libc::RLIMIT_NOFILE, &raw mut limit) } != 0 {
-        return Err(io::Error::last_os_error());
-    }
-    limit.rlim_cur = limit.rlim_max;
-    // SAFETY: `limit` outlives the call, which only reads it.
-    match unsafe { libc::setrlimit(libc::RLIMIT_NOFILE, &raw const limit) } {
-        0 => Ok(limit.rlim_cur),
-        _ => Err(io::Error::last_os_error()),
-    }
+    let maximum = getrlimit(Resource::Nofile).maximum;
+    setrlimit(Resource::Nofile, Rlimit { current: maximum, maximum })?;
+    Ok(maximum.unwrap_or(u64::MAX))
 }
 
 /// Hands an open file on to every program that this process starts from now on. There it has the
@@ -171,13 +154,9 @@ pub fn raise_file_limit() -> io::Result<u64> {
 ///
 /// # Errors
 /// The operating system's.
-pub fn hand_on(file: &impl AsRawFd) -> io::Result<RawFd> {
-    let number = file.as_raw_fd();
-    // SAFETY: takes numbers only, and the file is open as long as it is borrowed.
-    match unsafe { libc::fcntl(number, libc::F_SETFD, 0) } {
-        -1 => Err(io::Error::last_os_error()),
-        _ => Ok(number),
-    }
+pub fn hand_on(file: &impl AsFd) -> io::Result<RawFd> {
+    fcntl_setfd(file, FdFlags::empty())?;
+    Ok(file.as_fd().as_raw_fd())
 }
 
 /// A file that the program that started this one has handed on. It is not handed on further.
@@ -201,15 +180,12 @@ pub fn inherited(number: RawFd) -> io::Result<OwnedFd> {
 /// An error of the operating system.
 pub fn die_with(parent: u32) -> io::Result<bool> {
     const AFTER_STANDARD_ERROR: libc::c_uint = 3;
-    // SAFETY: takes only numbers.
-    let bound = unsafe { libc::prctl(libc::PR_SET_PDEATHSIG, libc::SIGKILL) };
+    set_parent_process_death_signal(Some(Signal::KILL))?;
     // SAFETY: takes only numbers. This process has not opened any file yet, so none of these is in
     // use.
-    let closed = unsafe { libc::close_range(AFTER_STANDARD_ERROR, libc::c_uint::MAX, 0) };
-    if (bound, closed) == (0, 0) {
-        Ok(std::os::unix::process::parent_id() == parent)
-    } else {
-        Err(io::Error::last_os_error())
+    match unsafe { libc::close_range(AFTER_STANDARD_ERROR, libc::c_uint::MAX, 0) } {
+        0 => Ok(std::os::unix::process::parent_id() == parent),
+        _ => Err(io::Error::last_os_error()),
     }
 }
 

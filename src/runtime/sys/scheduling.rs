@@ -4,6 +4,7 @@ use std::path::Path;
 use std::{fs, io};
 
 use rialto_protocol::types::Nanos;
+use rustix::thread::{CpuSet, Pid, gettid, sched_getaffinity, sched_setaffinity};
 
 /// The unit of times in `/proc/stat`.
 const TICK_NS: u64 = 10_000_000;
@@ -11,25 +12,18 @@ const TICK_NS: u64 = 10_000_000;
 /// The id of the calling thread.
 #[must_use]
 pub fn thread_id() -> u32 {
-    // SAFETY: `gettid` has no arguments and cannot fail.
-    unsafe { libc::gettid() }.cast_unsigned()
+    gettid().as_raw_pid().cast_unsigned()
 }
 
-/// A set of cores, in the kernel's form.
+/// A set of cores.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct CoreSet([u64; 16]);
+pub struct CoreSet(CpuSet);
 
 impl CoreSet {
     /// The cores that a thread may use; `None` if it has ended.
     #[must_use]
     pub fn of(thread: u32) -> Option<Self> {
-        let mut set = Self::default();
-        let thread = thread.cast_signed();
-        // SAFETY: the call writes at most the given size, and all bits are valid for the set.
-        let status = unsafe {
-            libc::sched_getaffinity(thread, size_of::<Self>(), set.0.as_mut_ptr().cast())
-        };
-        (status == 0).then_some(set)
+        sched_getaffinity(Pid::from_raw(thread.cast_signed())).ok().map(Self)
     }
 
     /// Lets a thread use only these cores.
@@ -37,24 +31,18 @@ impl CoreSet {
     /// # Errors
     /// An error of the operating system.
     pub fn give_to(&self, thread: u32) -> io::Result<()> {
-        let thread = thread.cast_signed();
-        // SAFETY: the call only reads the set, which has the given size.
-        match unsafe { libc::sched_setaffinity(thread, size_of::<Self>(), self.0.as_ptr().cast()) }
-        {
-            0 => Ok(()),
-            _ => Err(io::Error::last_os_error()),
-        }
+        Ok(sched_setaffinity(Pid::from_raw(thread.cast_signed()), &self.0)?)
     }
 
     /// The numbers of the cores, ascending.
     pub fn cores(self) -> impl DoubleEndedIterator<Item = usize> {
-        (0..64 * self.0.len()).filter(move |core| self.0[core / 64] >> (core % 64) & 1 == 1)
+        (0..CpuSet::MAX_CPU).filter(move |core| self.0.is_set(*core))
     }
 
     /// The other cores of the set.
     #[must_use]
-    pub const fn without(mut self, core: usize) -> Self {
-        self.0[core / 64] &= !(1 << (core % 64));
+    pub fn without(mut self, core: usize) -> Self {
+        self.0.unset(core);
         self
     }
 }

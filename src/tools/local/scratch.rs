@@ -118,7 +118,7 @@ pub fn remove_abandoned(parent: &Path) {
         // The name is written under the lock, so it is read before the lock is tried.
         let is_abandoned = name.as_bytes().starts_with(PREFIX.as_bytes())
             && own.is_dir()
-            && own.uid() == fs::metadata("/proc/self")?.uid()
+            && own.uid() == rialto_runtime::sys::owner::user()
             && fs::read(&lock)? == name.as_bytes()
             && File::open(&lock)?.try_lock_shared().is_ok();
         if is_abandoned { remove_with_hot_segments(&entry.path()) } else { Ok(()) }

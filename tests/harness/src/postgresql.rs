@@ -165,7 +165,7 @@ fn programs() -> PathBuf {
 
 /// User and group of `postgres`, if we are root.
 fn other_user() -> Option<(u32, u32)> {
-    let is_root = fs::metadata("/proc/self").unwrap().uid() == 0;
+    let is_root = rialto_runtime::sys::owner::is_root();
     let users = fs::read_to_string("/etc/passwd").unwrap();
     let user = users.lines().find(|line| line.starts_with("postgres:"))?;
     let mut fields = user.split(':').skip(2).map(|field| field.parse().unwrap());

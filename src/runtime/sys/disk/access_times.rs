@@ -6,11 +6,9 @@
 
 use std::fs::{self, File};
 use std::io;
-use std::os::fd::AsRawFd as _;
 use std::path::Path;
 
-/// `FS_NOATIME_FL`, the attribute `A` of `chattr`. New files inherit it from their directory.
-const NO_ACCESS_TIME: libc::c_int = 0x80;
+use rustix::fs::{IFlags, ioctl_getflags, ioctl_setflags};
 
 /// Turns access times off for `directory`, for its entries, and for those that it gets later. A
 /// file system without the attribute keeps its access times, and so does a file of another owner.
@@ -26,24 +24,12 @@ pub(crate) fn turn_off(directory: &Path) {
     }
 }
 
+/// Sets the attribute `A` of `chattr`. New files inherit it from their directory.
 fn turn_off_for(path: &Path) -> io::Result<()> {
     let file = File::open(path)?;
-    let attributes = exchange_attributes(&file, libc::FS_IOC_GETFLAGS, 0)?;
-    if attributes & NO_ACCESS_TIME == 0 {
-        exchange_attributes(&file, libc::FS_IOC_SETFLAGS, attributes | NO_ACCESS_TIME)?;
+    let attributes = ioctl_getflags(&file)?;
+    if !attributes.contains(IFlags::NOATIME) {
+        ioctl_setflags(&file, attributes | IFlags::NOATIME)?;
     }
     Ok(())
-}
-
-fn exchange_attributes(
-    file: &File,
-    request: libc::Ioctl,
-    attributes: libc::c_int,
-) -> io::Result<libc::c_int> {
-    // The requests are declared for a `long`, although Linux uses only an `int`.
-    let mut buffer = [attributes, 0];
-    // SAFETY: both requests take a pointer to at most 64 bits, which are valid during the call and
-    // not used after it; the descriptor is open while `file` is borrowed.
-    let status = unsafe { libc::ioctl(file.as_raw_fd(), request, buffer.as_mut_ptr()) };
-    if status == 0 { Ok(buffer[0]) } else { Err(io::Error::last_os_error()) }
 }

@@ -7,8 +7,11 @@
 
 use std::fs::File;
 use std::io;
-use std::mem::MaybeUninit;
 use std::os::fd::AsRawFd as _;
+
+use rustix::fs::{AtFlags, statx};
+
+use super::file::UNIQUE_MOUNT_ID;
 
 /// `F_GET_RW_HINT` and `F_SET_RW_HINT` of `fcntl`: the expected lifetime of data written to a file.
 /// The kernel keeps this hint until the file system is unmounted, and never on the disk.
@@ -40,17 +43,8 @@ fn hint(file: &File, command: libc::c_int, mut hint: u64) -> io::Result<u64> {
 /// The id of the mount through which `file` was opened, unique since the machine's boot. `None`
 /// before Linux 6.8. Each mount namespace has its own mounts, so a different id proves nothing.
 pub(in crate::sys) fn mount_id(file: &File) -> Option<u64> {
-    let mut found = MaybeUninit::<libc::statx>::zeroed();
-    let descriptor = file.as_raw_fd();
-    let wanted = libc::STATX_MNT_ID_UNIQUE;
-    // SAFETY: with an empty path, the call is about the descriptor itself; `found` has room for one
-    // `statx`. Both are valid during the call and not used after it.
-    let status = unsafe {
-        libc::statx(descriptor, c"".as_ptr(), libc::AT_EMPTY_PATH, wanted, found.as_mut_ptr())
-    };
-    // SAFETY: a `statx` consists of integers, for which the initial zeroes are valid.
-    let found = unsafe { found.assume_init() };
-    (status == 0 && found.stx_mask & wanted != 0).then_some(found.stx_mnt_id)
+    let found = statx(file, "", AtFlags::EMPTY_PATH, UNIQUE_MOUNT_ID).ok()?;
+    (found.stx_mask & UNIQUE_MOUNT_ID.bits() != 0).then_some(found.stx_mnt_id)
 }
 
 #[cfg(test)]

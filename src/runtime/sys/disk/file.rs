@@ -3,17 +3,17 @@
 //!
 //! Mapped memory is in [`crate::sys::log_memory`].
 
-use std::ffi::CString;
 use std::fs::{DirBuilder, File, TryLockError};
 use std::io;
-use std::mem::MaybeUninit;
 use std::ops::Range;
 use std::os::fd::AsRawFd;
-use std::os::unix::ffi::OsStrExt;
 use std::os::unix::fs::DirBuilderExt as _;
 use std::path::{Path, PathBuf};
 
-use rustix::fs::{SeekFrom, seek};
+use rustix::fs::{
+    Advice, AtFlags, FallocateFlags, SeekFrom, StatxFlags, fadvise, fallocate, seek, statfs,
+    statvfs, statx,
+};
 use rustix::io::Errno;
 use tracing::warn;
 
@@ -150,6 +150,7 @@ pub fn is_full(error: &io::Error) -> bool {
 pub fn allocate(file: &File, bytes: u64) -> io::Result<()> {
     let length = libc::off_t::try_from(bytes).map_err(io::Error::other)?;
     loop {
+        // Unlike the system call, this function also works on file systems that cannot preallocate.
         // SAFETY: `posix_fallocate` takes no pointer; the descriptor is open while `file` is
         // borrowed.
         let status = unsafe { libc::posix_fallocate(file.as_raw_fd(), 0, length) };
@@ -171,15 +172,10 @@ pub(in crate::sys) fn zero(file: &File, range: Range<u64>) -> io::Result<bool> {
     if length == 0 {
         return Ok(true);
     }
-    let [from, length] = [range.start, length].map(libc::off_t::try_from);
-    let from = from.map_err(io::Error::other)?;
-    let length = length.map_err(io::Error::other)?;
-    // SAFETY: `fallocate` takes no pointer; the descriptor is open while `file` is borrowed.
-    let status =
-        unsafe { libc::fallocate(file.as_raw_fd(), libc::FALLOC_FL_ZERO_RANGE, from, length) };
-    match io::Error::last_os_error() {
-        error if status != 0 && error.raw_os_error() != Some(libc::EOPNOTSUPP) => Err(error),
-        _ => Ok(status == 0),
+    match fallocate(file, FallocateFlags::ZERO_RANGE, range.start, length) {
+        Ok(()) => Ok(true),
+        Err(Errno::OPNOTSUPP) => Ok(false),
+        Err(error) => Err(error.into()),
     }
 }
 
@@ -204,12 +200,7 @@ pub(in crate::sys) fn data_end(file: &File) -> io::Result<u64> {
 /// # Errors
 /// An error of the operating system; `EOPNOTSUPP` if the file system does not support this.
 pub(super) fn allocate_after(file: &File, end: u64, bytes: u64) -> io::Result<()> {
-    let end = libc::off_t::try_from(end).map_err(io::Error::other)?;
-    let bytes = libc::off_t::try_from(bytes).map_err(io::Error::other)?;
-    // SAFETY: `fallocate` takes no pointer; the descriptor is open while `file` is borrowed.
-    let status =
-        unsafe { libc::fallocate(file.as_raw_fd(), libc::FALLOC_FL_KEEP_SIZE, end, bytes) };
-    if status == 0 { Ok(()) } else { Err(io::Error::last_os_error()) }
+    Ok(fallocate(file, FallocateFlags::KEEP_SIZE, end, bytes)?)
 }
 
 /// The number of bytes that this process can still allocate on the file system of `path`.
@@ -231,19 +222,6 @@ pub fn used_percent(path: &Path) -> io::Result<u64> {
     let used = answer.f_blocks.saturating_sub(answer.f_bfree);
     let all = used.saturating_add(answer.f_bavail);
     Ok(used.saturating_mul(100).checked_div(all).unwrap_or(100))
-}
-
-fn statvfs(path: &Path) -> io::Result<libc::statvfs> {
-    let path = c_path(path)?;
-    let mut answer = MaybeUninit::<libc::statvfs>::uninit();
-    // SAFETY: `path` is a NUL-terminated string and `answer` has room for one `statvfs`; both are
-    // valid during the call and not used after it.
-    let status = unsafe { libc::statvfs(path.as_ptr(), answer.as_mut_ptr()) };
-    if status != 0 {
-        return Err(io::Error::last_os_error());
-    }
-    // SAFETY: `statvfs` returned 0, so it has filled the struct.
-    Ok(unsafe { answer.assume_init() })
 }
 
 /// Whether a power cut loses the files in the directory `path`, even those that were synced: on
@@ -301,17 +279,7 @@ impl FileSystem {
 
 /// The magic number of the file system of `path`.
 fn file_system(path: &Path) -> io::Result<i64> {
-    let path = c_path(path)?;
-    let mut answer = MaybeUninit::<libc::statfs>::uninit();
-    // SAFETY: `path` is a NUL-terminated string and `answer` has room for one `statfs`; both are
-    // valid during the call and not used after it.
-    let status = unsafe { libc::statfs(path.as_ptr(), answer.as_mut_ptr()) };
-    if status != 0 {
-        return Err(io::Error::last_os_error());
-    }
-    // SAFETY: `statfs` returned 0, so it has filled the struct.
-    let answer = unsafe { answer.assume_init() };
-    Ok(answer.f_type)
+    Ok(statfs(path)?.f_type)
 }
 
 /// Removes the pages of `file` that are on the disk from the page cache, so that the next read
@@ -320,21 +288,7 @@ fn file_system(path: &Path) -> io::Result<i64> {
 /// # Errors
 /// An error of the operating system.
 pub fn drop_cached(file: &File) -> io::Result<()> {
-    advise(file, 0, 0, libc::POSIX_FADV_DONTNEED)
-}
-
-/// Calls `posix_fadvise` for `bytes` bytes from `offset` on; 0 = up to the end of the file.
-pub(in crate::sys) fn advise(
-    file: &File,
-    offset: u64,
-    bytes: u64,
-    advice: libc::c_int,
-) -> io::Result<()> {
-    let offset = libc::off_t::try_from(offset).map_err(io::Error::other)?;
-    let bytes = libc::off_t::try_from(bytes).map_err(io::Error::other)?;
-    // SAFETY: `posix_fadvise` takes no pointer; the descriptor is open while `file` is borrowed.
-    let status = unsafe { libc::posix_fadvise(file.as_raw_fd(), offset, bytes, advice) };
-    if status == 0 { Ok(()) } else { Err(io::Error::from_raw_os_error(status)) }
+    Ok(fadvise(file, 0, None, Advice::DontNeed)?)
 }
 
 /// Makes the names in a directory durable, as [`File::sync_all`] does for the contents of a file.
@@ -400,20 +354,17 @@ pub fn sync_output(path: &Path) -> io::Result<()> {
     sync_name(&path)
 }
 
+/// Asks `statx` for the id of a mount that no other has had since the boot.
+pub(super) const UNIQUE_MOUNT_ID: StatxFlags =
+    StatxFlags::from_bits_retain(libc::STATX_MNT_ID_UNIQUE);
+
 /// The id of the mount with this file. Before Linux 6.8 a later mount may get the same one.
 ///
 /// # Errors
 /// An error of the operating system.
 pub fn mount_id(file: &File) -> io::Result<u64> {
-    const STATX_MNT_ID_UNIQUE: u32 = 0x4000;
-    let (file, wanted) = (file.as_raw_fd(), libc::STATX_MNT_ID | STATX_MNT_ID_UNIQUE);
-    // SAFETY: the structure consists of integers, for which zero is valid.
-    let mut found: libc::statx = unsafe { std::mem::zeroed() };
-    // SAFETY: the path ends with a zero, and `found` outlives the call, which only writes it.
-    match unsafe { libc::statx(file, c"".as_ptr(), libc::AT_EMPTY_PATH, wanted, &raw mut found) } {
-        0 => Ok(found.stx_mnt_id),
-        _ => Err(io::Error::last_os_error()),
-    }
+    let wanted = StatxFlags::MNT_ID | UNIQUE_MOUNT_ID;
+    Ok(statx(file, "", AtFlags::EMPTY_PATH, wanted)?.stx_mnt_id)
 }
 
 /// A random number that the kernel chooses at each boot. If it is unchanged, the page cache was not
@@ -429,10 +380,6 @@ pub fn boot_id() -> io::Result<BootId> {
     let digits: String = text.trim().chars().filter(|&c| c != '-').collect();
     let number = u128::from_str_radix(&digits, 16).map_err(io::Error::other)?;
     Ok(number.to_be_bytes())
-}
-
-fn c_path(path: &Path) -> io::Result<CString> {
-    CString::new(path.as_os_str().as_bytes()).map_err(io::Error::other)
 }
 
 #[cfg(test)]

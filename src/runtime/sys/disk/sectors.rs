@@ -5,9 +5,12 @@
 
 use std::fs::File;
 use std::io::{self, Read};
+use std::num::NonZero;
 use std::os::fd::AsRawFd as _;
 use std::os::unix::fs::FileExt as _;
 use std::path::PathBuf;
+
+use rustix::fs::{Advice, fadvise};
 
 use super::file;
 use super::uncached::{open_direct, open_direct_if_possible};
@@ -72,8 +75,8 @@ pub(in crate::sys) fn cache_alone(file: &File, offset: u64) -> io::Result<()> {
     // Advice holds for an open file, so the caller's keeps its readahead.
     let alone = File::open(alias(file))?;
     let folio = offset - offset % FOLIO_BYTES_MAX;
-    file::advise(&alone, folio, FOLIO_BYTES_MAX, libc::POSIX_FADV_DONTNEED)?;
-    file::advise(&alone, 0, 0, libc::POSIX_FADV_RANDOM)?;
+    fadvise(&alone, folio, NonZero::new(FOLIO_BYTES_MAX), Advice::DontNeed)?;
+    fadvise(&alone, 0, None, Advice::Random)?;
     alone.read_at(&mut block.0, start).map(drop)
 }
 

@@ -5,6 +5,7 @@ use std::ffi::{CStr, CString};
 use std::io::{self, Read as _};
 use std::net::Ipv4Addr;
 
+use rustix::thread::{CapabilitySet, capabilities};
 use socket2::{Domain, SockAddr, SockAddrStorage, Socket, Type};
 
 use super::frame_filter::FrameFilter;
@@ -81,12 +82,9 @@ pub fn links() -> io::Result<Vec<InterfaceAddress>> {
 /// Whether this process has the capabilities to change interfaces and to read their frames.
 #[must_use]
 pub fn may_use_interfaces() -> bool {
-    const NET_ADMIN_AND_RAW: u64 = 1 << 12 | 1 << 13;
-    let status = std::fs::read_to_string("/proc/self/status").unwrap_or_default();
-    let effective = status.lines().find_map(|line| line.strip_prefix("CapEff:"));
-    let effective = effective.and_then(|digits| u64::from_str_radix(digits.trim(), 16).ok());
+    let needed = CapabilitySet::NET_ADMIN | CapabilitySet::NET_RAW;
     // If the kernel does not tell, assume that the capabilities are present.
-    effective.is_none_or(|bits| bits & NET_ADMIN_AND_RAW == NET_ADMIN_AND_RAW)
+    capabilities(None).ok().is_none_or(|own| own.effective.contains(needed))
 }
 
 /// The index of the interface with this name; 0 if there is none.

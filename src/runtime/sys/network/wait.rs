@@ -2,9 +2,11 @@
 //! clock ticks.
 
 use std::fs::File;
-use std::os::fd::{AsFd, AsRawFd, BorrowedFd, FromRawFd as _, RawFd};
+use std::os::fd::{AsFd, AsRawFd, BorrowedFd, RawFd};
 use std::time::Duration;
 use std::{io, ptr};
+
+use rustix::event::{EventfdFlags, eventfd};
 
 /// Waits until `socket` can be read, at most `timeout`.
 ///
@@ -70,12 +72,7 @@ impl Files {
 
 /// An eventfd that does not block.
 pub(crate) fn event_file() -> io::Result<File> {
-    // SAFETY: takes only numbers.
-    match unsafe { libc::eventfd(0, libc::EFD_CLOEXEC | libc::EFD_NONBLOCK) } {
-        -1 => Err(io::Error::last_os_error()),
-        // SAFETY: the descriptor is new, so it has no other owner.
-        own => Ok(unsafe { File::from_raw_fd(own) }),
-    }
+    Ok(eventfd(0, EventfdFlags::CLOEXEC | EventfdFlags::NONBLOCK)?.into())
 }
 
 fn poll(polled: &mut [libc::pollfd], timeout: Duration) -> io::Result<()> {

@@ -126,8 +126,7 @@ pub(crate) fn run(command: &Command) -> Result<(), ReportError> {
 
 /// The user id of this process, with the login name that its environment gives.
 fn user() -> String {
-    let id =
-        fs::metadata("/proc/self").map_or_else(|_| "?".to_owned(), |own| own.uid().to_string());
+    let id = rialto_runtime::sys::owner::user();
     format!("uid {id} {}", rialto_runtime::sys::process::operator().escape_debug())
 }
 
