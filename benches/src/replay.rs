@@ -15,7 +15,7 @@ use std::time::Instant;
 
 use rialto::cli::replay::count_messages;
 use rialto::client::{BookBuilder, Update, Venue};
-use rialto_harness::{Port, Random};
+use rialto_harness::{Port, Rng};
 use serde_json::{Value, json};
 
 use crate::error::BenchError;
@@ -199,13 +199,12 @@ fn play(file: &Path) -> Result<Value, BenchError> {
 /// full, 43 % are adds and 40 % deletes, and the rest replaces, executions and partial cancels.
 fn write_day(path: &Path, symbols: u16, messages: u64, gap_ns: u64) -> io::Result<()> {
     let mut out = BufWriter::new(File::create(path)?);
-    let mut random = Random(1);
+    let mut random = Rng::new(1);
     // By symbol and side: the shares of each order, by its distance from the middle and its id.
     let mut sides = vec![BTreeMap::<(u32, u64), u32>::new(); 2 * usize::from(symbols)];
-    let below =
-        |random: &mut Random, end| u32::try_from(random.below(end)).expect("a small number");
+    let below = |random: &mut Rng, end| u32::try_from(random.index(end)).expect("a small number");
     for (id, first) in (1..=messages).zip(0..) {
-        let at = if first < sides.len() { first } else { random.below(sides.len()) };
+        let at = if first < sides.len() { first } else { random.index(sides.len()) };
         let (orders, is_buy) = (&mut sides[at], at.is_multiple_of(2));
         let locate = u16::try_from(at / 2 + 1).expect("a symbol's number");
         let (symbol, middle) = (format!("S{locate:<7}"), (2_000 + u32::from(locate)) * CENT);
@@ -214,14 +213,14 @@ fn write_day(path: &Path, symbols: u16, messages: u64, gap_ns: u64) -> io::Resul
             |kind: u8, fields: &[&[u8]]| write_message(&mut out, kind, locate, id * gap_ns, fields);
         let (away, shares) = (1 + below(&mut random, DEPTH), 100 * (1 + below(&mut random, 5)));
         let (new_shares, new_price) = (shares.to_be_bytes(), price(away).to_be_bytes());
-        let (choice, is_full) = (random.below(100), orders.len() >= RESTING);
+        let (choice, is_full) = (random.index(100), orders.len() >= RESTING);
         if orders.is_empty() || choice >= 14 && !is_full {
             let side = if is_buy { b"B" } else { b"S" };
             put(b'A', &[&id.to_be_bytes(), side, &new_shares, symbol.as_bytes(), &new_price])?;
             orders.insert((away, id), shares);
             continue;
         }
-        let place = if choice < 3 { 0 } else { random.below(orders.len()) };
+        let place = if choice < 3 { 0 } else { random.index(orders.len()) };
         let (&key, &open) = orders.iter().nth(place).expect("an order of the side");
         let old = key.1.to_be_bytes();
         match choice {

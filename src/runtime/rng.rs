@@ -1,5 +1,6 @@
-//! A seeded RNG. A seed gives the same choices in every run and release, so the simulator, the
-//! workloads and the demo each keep their own way of reducing a number to a range.
+//! The frozen random generator. A seed gives the same choices in every run and release, so the
+//! simulator, the workloads and the demo each keep their own way of reducing a number to a range.
+//! Code whose choices need not last uses `fastrand`.
 
 use rialto_protocol::types::Nanos;
 
@@ -37,6 +38,17 @@ impl Rng {
         self.next() % end
     }
 
+    /// An index below `length`, which must not be zero.
+    #[expect(clippy::cast_possible_truncation, reason = "it is below a `usize`")]
+    pub const fn index(&mut self, length: usize) -> usize {
+        self.below(length as u64) as usize
+    }
+
+    /// This many random bytes.
+    pub fn bytes(&mut self, count: usize) -> Vec<u8> {
+        (0..count).map(|_| self.next().to_be_bytes()[0]).collect()
+    }
+
     /// A number below `end` without a division, for the workloads. The bias is at most 2^-32.
     #[inline]
     pub const fn scaled_below(&mut self, end: u64) -> u64 {
@@ -64,11 +76,8 @@ impl Rng {
         self.below(1000) < often
     }
 
-    /// One of the values in `from`.
-    ///
-    /// # Panics
-    /// If `from` is empty.
-    pub fn pick<T: Copy>(&mut self, from: &[T]) -> T {
-        from[usize::try_from(self.below(from.len() as u64)).expect("below a length")]
+    /// One of the values in `from`, which must not be empty.
+    pub fn pick<T: Clone>(&mut self, from: &[T]) -> T {
+        from[self.index(from.len())].clone()
     }
 }

@@ -14,7 +14,7 @@ use std::time::Duration;
 use rialto::client::{ClientError, Credentials, Incoming, SessionClient};
 use rialto::types::{Quantity, SessionId, Side, UserRefNum};
 use rialto::wire::ouch::{Cancel, Enter, Options, Outbound, Replace};
-use rialto_harness::{Node, Random, SOON, order, price, wait_for};
+use rialto_harness::{Node, Rng, SOON, order, price, wait_for};
 
 use crate::replay::{port_stream, read_log};
 
@@ -44,7 +44,7 @@ impl Traffic {
         let [stop, is_paused] = [false; 2].map(|flag| Arc::new(AtomicBool::new(flag)));
         let (tell, heard) = channel();
         let trade = |(port, number): (&'static str, u64)| {
-            let random = Random(seed.wrapping_mul(1_000).wrapping_add(number));
+            let random = Rng::new(seed.wrapping_mul(1_000).wrapping_add(number));
             let credentials = nodes[0].site.credentials(port);
             let addresses = nodes.iter().map(|node| node.site.order_entry).collect();
             let trader = Trader::new(port, addresses, credentials, random);
@@ -91,7 +91,7 @@ pub(crate) struct Trader {
     session: Option<SessionClient>,
     /// The session id of the day, blank before the first login.
     day: SessionId,
-    random: Random,
+    random: Rng,
     /// Every message of the stream, in order.
     pub(crate) stream: Vec<Vec<u8>>,
     last_ref: u32,
@@ -106,7 +106,7 @@ impl Trader {
         port: &'static str,
         addresses: Vec<SocketAddr>,
         credentials: Credentials,
-        random: Random,
+        random: Rng,
     ) -> Self {
         Self {
             port,
@@ -175,7 +175,7 @@ impl Trader {
     /// unanswered orders. The exchange ignores those that it has already accepted; their answers
     /// are in the stream.
     fn come_back(&mut self) -> Result<(), ClientError> {
-        let next = 1 + self.random.below(self.stream.len() + 1) as u64;
+        let next = 1 + self.random.index(self.stream.len() + 1) as u64;
         let mut addresses = self.addresses.iter().cycle();
         let mut session = wait_for("the trader logs in", || {
             match SessionClient::login(*addresses.next()?, self.credentials, self.day, next, SOON) {
@@ -197,21 +197,21 @@ impl Trader {
     fn send(&mut self, room: usize) -> Result<(), ClientError> {
         for _ in 0..room {
             let number = self.last_ref + 1;
-            let side = if self.random.below(2) == 0 { Side::Buy } else { Side::Sell };
-            let symbol = ["ACME", "GLOBX", "INITECH"][self.random.below(3)];
-            let quantity = u32::try_from(1 + self.random.below(300)).unwrap();
-            let at = format!("25.{:02}", self.random.below(20));
+            let side = if self.random.index(2) == 0 { Side::Buy } else { Side::Sell };
+            let symbol = ["ACME", "GLOBX", "INITECH"][self.random.index(3)];
+            let quantity = u32::try_from(1 + self.random.index(300)).unwrap();
+            let at = format!("25.{:02}", self.random.index(20));
             let order = Enter { user_ref_num: number.into(), ..order(side, quantity, symbol, &at) };
-            let cancel = (self.random.below(2) == 0).then(|| {
+            let cancel = (self.random.index(2) == 0).then(|| {
                 // One of the last orders, in whatever state it is.
-                let back = u32::try_from(self.random.below(40)).unwrap();
+                let back = u32::try_from(self.random.index(40)).unwrap();
                 Cancel::new(UserRefNum(number.saturating_sub(back)), Quantity::ZERO)
             });
-            let replace = (self.random.below(3) == 0).then(|| {
-                let back = u32::try_from(self.random.below(20)).unwrap();
+            let replace = (self.random.index(3) == 0).then(|| {
+                let back = u32::try_from(self.random.index(20)).unwrap();
                 let (original, new) = (number.saturating_sub(back), number + 1);
-                let quantity = u32::try_from(1 + self.random.below(300)).unwrap();
-                let at = price(&format!("25.{:02}", self.random.below(20)));
+                let quantity = u32::try_from(1 + self.random.index(300)).unwrap();
+                let at = price(&format!("25.{:02}", self.random.index(20)));
                 Replace::new(UserRefNum(original), UserRefNum(new), Quantity(quantity), at)
             });
             // Log in before this order is added, because a login sends all unanswered orders.

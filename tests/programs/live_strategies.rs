@@ -10,7 +10,7 @@ use rialto::types::{Price, Quantity, Side, UserRefNum};
 use rialto::wire::ouch::{
     Cancel, Options, Outbound, REPLACE_OR_KEEP_BYTES_MAX, Replace, emit_replace_or_keep,
 };
-use rialto_harness::{Random, must_say, order, rialto, succeeds};
+use rialto_harness::{Rng, must_say, order, rialto, succeeds};
 
 use crate::replay::Place;
 use crate::strategies::{ROOT, lockstep, sandbox, within};
@@ -29,7 +29,7 @@ fn prepare(place: &Place, calls: &str) {
 }
 
 fn must_agree_with_the_reporter(program: &[&str]) {
-    let (place, seed) = (Place::new(), Random::seed().to_string());
+    let (place, seed) = (Place::new(), rialto_harness::seed().to_string());
     let _venue = sandbox(&place, "--no-page --rate 0 --dir site");
     succeeds(python(&place, "seeded.py").arg(rialto().get_program()).arg(seed).args(program));
 }
@@ -96,13 +96,13 @@ fn a_seeded_rust_strategy_agrees_with_the_reporter_after_faults_and_signals() {
         ]);
     };
     let stop = rialto_local::stop_flag().unwrap();
-    let (mut venue, mut random) = (Venue::connect().unwrap(), Random(seed.parse().unwrap()));
+    let (mut venue, mut random) = (Venue::connect().unwrap(), Rng::new(seed.parse().unwrap()));
     let mut position = 0;
     venue.wake_after(Duration::ZERO);
     while !stop.load(Ordering::Relaxed) {
         match venue.receive().unwrap().unwrap() {
             Update::Timer => {
-                buy(&mut venue, 1 + u32::try_from(random.below(50)).unwrap());
+                buy(&mut venue, 1 + u32::try_from(random.index(50)).unwrap());
                 venue.wake_after(Duration::from_millis(20));
             }
             Update::Ouch([b'A', ..]) => println!("step"),

@@ -3,7 +3,7 @@
 use std::fmt::Write as _;
 use std::fs;
 
-use rialto_harness::{Random, fails, must_say, prints};
+use rialto_harness::{Rng, fails, must_say, prints};
 use serde_json::{Value, json};
 
 use crate::replay::{MESSAGES, Place, summary};
@@ -54,7 +54,7 @@ struct Market {
 }
 
 impl Market {
-    fn after(mut self, steps: usize, random: &mut Random) -> Self {
+    fn after(mut self, steps: usize, random: &mut Rng) -> Self {
         for _ in 0..steps {
             self.steps += 1;
             let rows = self.step(random);
@@ -63,20 +63,20 @@ impl Market {
         self
     }
 
-    fn step(&mut self, random: &mut Random) -> String {
-        let (index, id, shares) = (random.below(2), self.steps, 1 + random.below(50));
+    fn step(&mut self, random: &mut Rng) -> String {
+        let (index, id, shares) = (random.index(2), self.steps, 1 + random.index(50));
         let (side, other, orders) = (["B", "A"][index], ["A", "B"][index], &mut self.orders[index]);
         let price = |ticks| format!("10.{}", [50 - ticks, 50 + ticks][index]);
         orders.retain(|order| order.2 > 0);
         orders.sort_unstable();
-        match random.below(if orders.is_empty() { 1 } else { 30 }) {
+        match random.index(if orders.is_empty() { 1 } else { 30 }) {
             0..15 => {
-                let ticks = 1 + random.below(2);
+                let ticks = 1 + random.index(2);
                 orders.push((ticks, id, shares));
                 format!("A,{side},{},{shares},{id}", price(ticks))
             }
             15..21 => {
-                let chosen = random.below(orders.len());
+                let chosen = random.index(orders.len());
                 let (ticks, id, open) = &mut orders[chosen];
                 let shares = shares.min(*open);
                 *open -= shares;
@@ -86,9 +86,9 @@ impl Market {
                 let (best, mut sum) = (orders[0].0, 0);
                 let (price, mut fills, mut cancels) = (price(best), String::new(), String::new());
                 for (_, id, open) in orders.iter_mut().filter(|order| order.0 == best) {
-                    if random.below(3) == 0 {
+                    if random.index(3) == 0 {
                         let shown = shares.min(*open);
-                        let filled = if random.below(4) == 0 { shares } else { shown };
+                        let filled = if random.index(4) == 0 { shares } else { shown };
                         (*open, sum) = (*open - shown, sum + filled);
                         write!(fills, " F,{side},{price},{filled},{id}").unwrap();
                         write!(cancels, " C,{side},{price},{shown},{id}").unwrap();
@@ -116,7 +116,7 @@ impl Market {
 
 #[test]
 fn every_share_of_a_random_record_trades_at_its_price() {
-    let market = Market::default().after(490, &mut Random(Random::seed()));
+    let market = Market::default().after(490, &mut Rng::new(rialto_harness::seed()));
     let result = verified(&market.record());
     let all = json!({"equal": market.volume, "all": market.volume, "extra": 0});
     assert_eq!(result["volume"], all, "{result}");
@@ -134,12 +134,12 @@ fn with_a_whole_book_another_future_changes_nothing_that_a_strategy_has_seen() {
         if type(it) is Timer:\n  venue.after(0.007)\n  \
         venue.enter(random.choice('BS'), 9, 'ACME', random.randrange(104800, 105300, 100))\n  \
         venue.cancel(random.choice(list(venue.orders.values())))";
-    let random = &mut Random(Random::seed());
+    let random = &mut Rng::new(rialto_harness::seed());
     for options in ["", "--from 10:00:00.1", "--order-latency 9ms", "--feed-latency 3ms"] {
-        let past = Market::default().after(100 + random.below(200), random);
+        let past = Market::default().after(100 + random.index(200), random);
         let end = (36_000_000 + 2 * past.steps + 2) * 1_000_000;
         let [one, other] = [(); 2].map(|()| {
-            let record = past.clone().after(50 + random.below(100), random).record();
+            let record = past.clone().after(50 + random.index(100), random).record();
             let (lines, _) = run(&record, options, "random.seed(1); venue.after(0)", trades);
             lines.into_iter().partition::<Vec<_>, _>(|it| it[..14].parse::<usize>().unwrap() < end)
         });

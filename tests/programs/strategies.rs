@@ -9,7 +9,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::{env, fs, thread};
 
 use rialto::client::{Update, Venue};
-use rialto_harness::{Random, fails, must_say, prints, rialto, succeeds};
+use rialto_harness::{Rng, fails, must_say, prints, rialto, succeeds};
 use serde_json::{Value, json};
 
 use crate::replay::{MESSAGES, Place, Started, summary};
@@ -49,12 +49,12 @@ pub(crate) fn sandbox(place: &Place, options: &str) -> Started {
 /// Bids at one price, each 100 us: they come, are canceled, and trade in their turn.
 fn with_a_busy_queue() -> Place {
     let (place, mut random, mut queue, mut rows) =
-        (Place::new(), Random(1), VecDeque::new(), String::new());
+        (Place::new(), Rng::new(1), VecDeque::new(), String::new());
     for id in 1..3_000 {
-        let (kind, (id_of, shares)) = match random.below(if queue.len() < 4 { 1 } else { 4 }) {
-            2 => (3, queue.remove(random.below(queue.len())).unwrap()),
+        let (kind, (id_of, shares)) = match random.index(if queue.len() < 4 { 1 } else { 4 }) {
+            2 => (3, queue.remove(random.index(queue.len())).unwrap()),
             3 => (4, queue.pop_front().unwrap()),
-            _ => (1, *queue.push_back_mut((id, 1 + random.below(100)))),
+            _ => (1, *queue.push_back_mut((id, 1 + random.index(100)))),
         };
         writeln!(rows, "34200.{id:04},{kind},{id_of},{shares},250000,1").unwrap();
     }

@@ -43,7 +43,7 @@ pub(super) struct Market {
     epochs: Vec<Epoch>,
     /// The next number of each port's orders.
     numbers: Vec<u32>,
-    random: u64,
+    random: fastrand::Rng,
     reference: u64,
     /// Orders entered.
     pub(super) orders: u64,
@@ -67,7 +67,7 @@ impl Market {
             now: OPENING,
             epochs: Vec::new(),
             numbers: vec![1; PORTS as usize],
-            random: 0x9E37_79B9_7F4A_7C15,
+            random: fastrand::Rng::with_seed(1),
             reference: 0,
             orders: 0,
         };
@@ -89,13 +89,13 @@ impl Market {
 
     /// Enters an order, and sometimes cancels an earlier one.
     pub(super) fn trade(&mut self) -> Result<(), BenchError> {
-        let port = self.below(PORTS);
-        let account = self.below(ACCOUNTS) + 1;
+        let port = self.random.u32(..PORTS);
+        let account = self.random.u32(..ACCOUNTS) + 1;
         let instrument = self.instrument_of(account);
-        let side = if self.below(2) == 0 { Side::Buy } else { Side::Sell };
+        let side = if self.random.u32(..2) == 0 { Side::Buy } else { Side::Sell };
         // Half of the orders wait in the book, and the others take what waits: so the books stay
         // small, however long the day is.
-        let (steps, time_in_force) = match self.below(20) {
+        let (steps, time_in_force) = match self.random.u32(..20) {
             waiting @ 1..=10 => (-i64::from(waiting), TimeInForce::Day),
             _ => (10, TimeInForce::ImmediateOrCancel),
         };
@@ -104,13 +104,13 @@ impl Market {
         let number = self.numbers[port as usize];
         self.numbers[port as usize] += 1;
         let session = (PortId(port + 1), self.epochs[port as usize]);
-        let terms = (100 * (1 + self.below(9)), &*symbol(instrument), price);
+        let terms = (100 * (1 + self.random.u32(..9)), &*symbol(instrument), price);
         let order = At(self.now).order(session, number, side, terms);
         let (account, time_in_force) = (AccountId(account), time_in_force.byte());
         self.push(&NewOrder { account, time_in_force, ..order })?;
         self.orders += 1;
-        if self.below(ORDERS_PER_CANCEL) == 0 {
-            let earlier = number.saturating_sub(1 + self.below(1_000)).max(1);
+        if self.random.u32(..ORDERS_PER_CANCEL) == 0 {
+            let earlier = number.saturating_sub(1 + self.random.u32(..1_000)).max(1);
             let cancel = Cancel {
                 header: self.header::<Cancel>(port),
                 user_ref_num: UserRefNum(earlier),
@@ -199,20 +199,11 @@ impl Market {
 
     /// Draws one of the instruments that an account trades.
     fn instrument_of(&mut self, account: u32) -> u32 {
-        (account + self.below(TRADED) * STRIDE) % INSTRUMENTS
+        (account + self.random.u32(..TRADED) * STRIDE) % INSTRUMENTS
     }
 
     fn header<C: Record>(&self, port: u32) -> CommandHeader {
         CommandHeader::new::<C>(PortId(port + 1), self.epochs[port as usize], self.now)
-    }
-
-    /// Draws a number below `bound`. Every run has the same numbers.
-    fn below(&mut self, bound: u32) -> u32 {
-        self.random = self
-            .random
-            .wrapping_mul(6_364_136_223_846_793_005)
-            .wrapping_add(1_442_695_040_888_963_407);
-        u32::try_from((self.random >> 33) % u64::from(bound)).unwrap_or_default()
     }
 }
 

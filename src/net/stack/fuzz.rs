@@ -5,6 +5,7 @@
 
 use std::net::Ipv4Addr;
 
+use rialto_runtime::rng::Rng;
 use smoltcp::wire::{TcpControl, TcpRepr, TcpSeqNumber};
 
 use super::tests::by_hand::{Bench, bench, datagram, parsed, peer, query, syn};
@@ -21,47 +22,31 @@ use crate::udp::UdpHeader;
 const SEEDS: u64 = 8;
 const ROUNDS: usize = 2_000;
 
-/// A random number generator (xorshift64*).
-struct Random(u64);
-
-impl Random {
-    fn next(&mut self) -> u64 {
-        self.0 ^= self.0 >> 12;
-        self.0 ^= self.0 << 25;
-        self.0 ^= self.0 >> 27;
-        self.0.wrapping_mul(0x2545_f491_4f6c_dd1d)
-    }
-
-    fn below(&mut self, bound: usize) -> usize {
-        (self.next() >> 33) as usize % bound
-    }
-
-    /// Flips bits, replaces bytes, truncates or extends.
-    fn mutate(&mut self, bytes: &mut Vec<u8>) {
-        for _ in 0..=self.below(4) {
-            match self.below(6) {
-                0 => bytes.truncate(self.below(bytes.len() + 1)),
-                1 => bytes.resize(bytes.len() + self.below(40), self.next() as u8),
-                _ if bytes.is_empty() => {}
-                2 => {
-                    let at = self.below(bytes.len());
-                    bytes[at] = [0, 1, 0x7f, 0x80, 0xff][self.below(5)];
-                }
-                _ => {
-                    let at = self.below(bytes.len());
-                    bytes[at] ^= 1 << self.below(8);
-                }
+/// Flips bits, replaces bytes, truncates or extends.
+fn mutate(random: &mut Rng, bytes: &mut Vec<u8>) {
+    for _ in 0..=random.index(4) {
+        match random.index(6) {
+            0 => bytes.truncate(random.index(bytes.len() + 1)),
+            1 => bytes.resize(bytes.len() + random.index(40), random.next() as u8),
+            _ if bytes.is_empty() => {}
+            2 => {
+                let at = random.index(bytes.len());
+                bytes[at] = random.pick(&[0, 1, 0x7f, 0x80, 0xff]);
+            }
+            _ => {
+                let at = random.index(bytes.len());
+                bytes[at] ^= 1 << random.index(8);
             }
         }
     }
 }
 
 /// Runs `play` for each seed, or only for the seed in `RIALTO_SEED`.
-fn for_each_seed(play: impl Fn(&mut Random)) {
+fn for_each_seed(play: impl Fn(&mut Rng)) {
     let only = std::env::var("RIALTO_SEED").ok().map(|seed| seed.parse().expect("a number"));
     for seed in only.map_or(1..=SEEDS, |seed| seed..=seed) {
         println!("RIALTO_SEED={seed}");
-        play(&mut Random(seed.wrapping_mul(0x9e37_79b9_7f4a_7c15) | 1));
+        play(&mut Rng::new(seed));
     }
 }
 
@@ -89,8 +74,8 @@ fn parsers_survive_mutated_bytes() {
     for_each_seed(|random| {
         let mut membership = Membership::new(&[GROUP], 7, Nanos::ZERO);
         for _ in 0..20 * ROUNDS {
-            let mut frame = corpus[random.below(corpus.len())].clone();
-            random.mutate(&mut frame);
+            let mut frame = corpus[random.index(corpus.len())].clone();
+            mutate(random, &mut frame);
             let payload = EthernetHeader::parse(&frame).map_or(&frame[..], |(_, payload)| payload);
             std::hint::black_box(ArpPacket::parse(payload));
             if let Some((ip, payload)) = Ipv4Header::parse(payload) {
@@ -120,9 +105,9 @@ fn the_stack_survives_mutated_frames() {
         let groups = vec![GROUP];
         let mut bench = bench(StackConfig { receive_port: Some(UDP_PORT), groups, ..config() });
         for _ in 0..ROUNDS {
-            for _ in 0..random.below(20) {
-                let mut frame = corpus[random.below(corpus.len())].clone();
-                random.mutate(&mut frame);
+            for _ in 0..random.index(20) {
+                let mut frame = corpus[random.index(corpus.len())].clone();
+                mutate(random, &mut frame);
                 bench.put(&frame);
             }
             bench.answers(Nanos::from_micros(200));
@@ -142,25 +127,25 @@ struct Rogue {
 }
 
 impl Rogue {
-    fn segment(&mut self, random: &mut Random) -> TcpRepr<'static> {
+    fn segment(&mut self, random: &mut Rng) -> TcpRepr<'static> {
         const PAYLOAD: &[u8] = &[7; 1460];
-        let near = |random: &mut Random, base: u32| match random.below(8) {
+        let near = |random: &mut Rng, base: u32| match random.index(8) {
             0 => random.next() as u32,
-            1 => base.wrapping_add(random.below(70_000) as u32).wrapping_sub(35_000),
+            1 => base.wrapping_add(random.index(70_000) as u32).wrapping_sub(35_000),
             2 => base.wrapping_sub(1),
             3 => base.wrapping_add(1),
             _ => base,
         };
-        let control = match random.below(12) {
+        let control = match random.index(12) {
             0 => TcpControl::Syn,
             1 => TcpControl::Fin,
             2 => TcpControl::Rst,
             3..6 => TcpControl::Psh,
             _ => TcpControl::None,
         };
-        let payload = match random.below(3) {
-            0 => &PAYLOAD[..random.below(PAYLOAD.len())],
-            1 => &PAYLOAD[..random.below(20)],
+        let payload = match random.index(3) {
+            0 => &PAYLOAD[..random.index(PAYLOAD.len())],
+            1 => &PAYLOAD[..random.index(20)],
             _ => &[],
         };
         let seq = near(random, self.ours);
@@ -173,10 +158,10 @@ impl Rogue {
         TcpRepr {
             control,
             seq_number: number(seq),
-            ack_number: (random.below(10) > 0).then(|| number(ack)),
-            window_len: [0, 1, 100, 8192, 65_535][random.below(5)],
-            max_seg_size: (control == TcpControl::Syn).then(|| random.below(1600) as u16),
-            window_scale: (control == TcpControl::Syn).then(|| random.below(16) as u8),
+            ack_number: (random.index(10) > 0).then(|| number(ack)),
+            window_len: [0, 1, 100, 8192, 65_535][random.index(5)],
+            max_seg_size: (control == TcpControl::Syn).then(|| random.index(1600) as u16),
+            window_scale: (control == TcpControl::Syn).then(|| random.index(16) as u8),
             sack_permitted: control == TcpControl::Syn,
             payload,
             ..syn()
@@ -192,20 +177,20 @@ fn the_stack_survives_peers_that_break_every_rule_of_tcp() {
             (0..6).map(|port| Rogue { port: 6000 + port, ours: 0, theirs: 0 }).collect();
         let mut open = Vec::new();
         for round in 0..ROUNDS {
-            let rogue = &mut rogues[random.below(6)];
+            let rogue = &mut rogues[random.index(6)];
             let from = peer(2, rogue.port);
-            if random.below(10) == 0 {
+            if random.index(10) == 0 {
                 rogue.ours = random.next() as u32;
                 let seq_number = TcpSeqNumber(rogue.ours.cast_signed());
                 bench.put_segment(from, &TcpRepr { seq_number, ..syn() });
                 rogue.ours = rogue.ours.wrapping_add(1);
             }
-            for _ in 0..random.below(4) {
+            for _ in 0..random.index(4) {
                 let segment = rogue.segment(random);
                 bench.put_segment(from, &segment);
             }
             // Mostly a short time, sometimes long enough for timers.
-            let span = Nanos::from_micros(if random.below(50) == 0 { 3_000_000 } else { 100 });
+            let span = Nanos::from_micros(if random.index(50) == 0 { 3_000_000 } else { 100 });
             for frame in bench.answers_at(span, span.min(Nanos::from_millis(20))) {
                 learn(&mut rogues, &frame);
             }
@@ -238,10 +223,10 @@ fn learn(rogues: &mut [Rogue], frame: &[u8]) {
 }
 
 /// Calls a random method on a random connection, whether it is still valid or not.
-fn act(random: &mut Random, stack: &mut Stack<MemoryDevice>, open: &mut Vec<ConnectionId>) {
-    let at = random.below(open.len());
+fn act(random: &mut Rng, stack: &mut Stack<MemoryDevice>, open: &mut Vec<ConnectionId>) {
+    let at = random.index(open.len());
     let id = open[at];
-    match random.below(12) {
+    match random.index(12) {
         0 => {
             stack.close(id);
             open.swap_remove(at);
@@ -252,10 +237,10 @@ fn act(random: &mut Random, stack: &mut Stack<MemoryDevice>, open: &mut Vec<Conn
         }
         2..6 => {
             let received = stack.received(id).len();
-            stack.consume(id, received / (1 + random.below(2)));
+            stack.consume(id, received / (1 + random.index(2)));
         }
         _ => {
-            stack.send(id, &[9; 3000][..random.below(3000)]);
+            stack.send(id, &[9; 3000][..random.index(3000)]);
         }
     }
 }

@@ -32,11 +32,11 @@ mod tests {
         let seed =
             std::env::var("RIALTO_SEED").ok().and_then(|text| text.parse().ok()).unwrap_or(1);
         println!("RIALTO_SEED={seed}");
-        let mut random = SplitMix(seed);
+        let mut random = fastrand::Rng::with_seed(seed);
         for example in examples {
             for _ in 0..ROUNDS {
                 let mut bytes = example.to_vec();
-                for _ in 0..=random.below(4) {
+                for _ in 0..=random.usize(..4) {
                     damage(&mut bytes, &mut random);
                 }
                 check(&bytes);
@@ -44,34 +44,15 @@ mod tests {
         }
     }
 
-    fn damage(bytes: &mut Vec<u8>, random: &mut SplitMix) {
-        let at = random.below(bytes.len().max(1));
-        match random.below(5) {
+    fn damage(bytes: &mut Vec<u8>, random: &mut fastrand::Rng) {
+        let at = random.usize(..bytes.len().max(1));
+        match random.usize(..5) {
             0 => bytes.truncate(at),
-            1 => bytes.push(random.byte()),
-            2 if !bytes.is_empty() => bytes[at] = random.byte(),
-            3 if !bytes.is_empty() => bytes[at] ^= 1 << random.below(8),
-            _ if !bytes.is_empty() => bytes[at] = [0, 1, 0x7F, 0xFF][random.below(4)],
+            1 => bytes.push(random.u8(..)),
+            2 if !bytes.is_empty() => bytes[at] = random.u8(..),
+            3 if !bytes.is_empty() => bytes[at] ^= 1 << random.usize(..8),
+            _ if !bytes.is_empty() => bytes[at] = [0, 1, 0x7F, 0xFF][random.usize(..4)],
             _ => {}
-        }
-    }
-
-    struct SplitMix(u64);
-
-    impl SplitMix {
-        fn next(&mut self) -> u64 {
-            self.0 = self.0.wrapping_add(0x9E37_79B9_7F4A_7C15);
-            let mixed = (self.0 ^ (self.0 >> 30)).wrapping_mul(0xBF58_476D_1CE4_E5B9);
-            let mixed = (mixed ^ (mixed >> 27)).wrapping_mul(0x94D0_49BB_1331_11EB);
-            mixed ^ (mixed >> 31)
-        }
-
-        fn below(&mut self, bound: usize) -> usize {
-            usize::try_from(self.next() % bound as u64).expect("below a usize")
-        }
-
-        fn byte(&mut self) -> u8 {
-            self.next().to_be_bytes()[0]
         }
     }
 }

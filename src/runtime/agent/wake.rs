@@ -170,6 +170,7 @@ mod tests {
 
     use super::*;
     use crate::agent::{Agent, AgentThread, Composite, Idle, StopFlag, WorkResult};
+    use crate::rng::Rng;
 
     const THREADS: u64 = 3;
     const LAPS: u64 = 30;
@@ -180,15 +181,14 @@ mod tests {
         token: Arc<AtomicU64>,
         socket: Option<UnixDatagram>,
         due: Option<Nanos>,
-        random: u64,
+        random: Rng,
         done: mpsc::Sender<u64>,
     }
 
     impl Relay {
         /// Lets the others fall asleep at every point of this thread's cycle.
         fn dawdle(&mut self) {
-            self.random = self.random.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1);
-            let until = steady_time().after(Nanos(self.random >> 48));
+            let until = steady_time().after(Nanos(self.random.below(1 << 16)));
             while steady_time() < until {}
         }
     }
@@ -203,7 +203,7 @@ mod tests {
             if let Some(socket) = &self.socket {
                 on(socket);
                 if socket.recv(&mut [0]).is_ok() {
-                    self.due = Some(now.after(Nanos(self.random >> 47)));
+                    self.due = Some(now.after(Nanos(self.random.below(1 << 17))));
                 }
                 if let Some(due) = self.due {
                     at(due);
@@ -228,7 +228,7 @@ mod tests {
             let (done, passed) = mpsc::channel();
             let start = |place| {
                 let (token, done, socket) = (Arc::clone(&token), done.clone(), socket.take());
-                let random = seed * THREADS + place;
+                let random = Rng::new(seed * THREADS + place);
                 let relay = Relay { place, token, socket, due: None, random, done };
                 let agents = Composite::new(vec![Box::new(relay)]).woken();
                 AgentThread::spawn("relay", None, idle, stop.clone(), agents).unwrap()

@@ -288,13 +288,13 @@ fn cause_faults(arguments: &Arguments, run: &mut Run) -> Result<(), Failure> {
         if left.is_empty() && arguments.faults.is_empty() {
             // Each round has every fault once.
             for fault in Fault::value_variants().iter().filter(|fault| arguments.suit(**fault)) {
-                left.insert(run.random.below(left.len() + 1), *fault);
+                left.insert(run.random.index(left.len() + 1), *fault);
             }
         }
         let is_over = arguments.faults.is_empty() && began.elapsed() > whole;
         let Some(fault) = left.pop().filter(|_| !is_over) else { return Ok(()) };
 
-        let calm = 500 + run.random.below(if arguments.faults.is_empty() { 6_000 } else { 1_000 });
+        let calm = 500 + run.random.index(if arguments.faults.is_empty() { 6_000 } else { 1_000 });
         run.venue.pass(calm as u64)?;
         println!("{} ({} s): {}", now(), began.elapsed().as_secs(), fault.name());
         run.cause(fault).map_err(|error| format!("{}: {error}", fault.name()))?;

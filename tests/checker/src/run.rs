@@ -6,6 +6,8 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 use std::{fs, thread};
 
+use rialto_runtime::rng::Rng;
+
 use crate::alerts::{self, Watch};
 use crate::clients::rest::Key;
 use crate::clients::{self, Shared};
@@ -14,7 +16,7 @@ use crate::hosts::{HOSTS, HostFiles, Hosts, add_cards, join_hosts_network, tradi
 use crate::market::{self, CLIENTS, COPY, FIX, OUCH, QUICKFIX, REST, SERVICE, UFO};
 use crate::records::{Fix, Ouch, Time, now};
 use crate::rules::{self, Evidence, Finding, Rule};
-use crate::script::Random;
+use crate::script::random_for;
 use crate::witness::Witness;
 use crate::{Arguments, Failure, heavy, upkeep, views};
 
@@ -146,7 +148,7 @@ impl Venue {
 pub(crate) struct Run {
     pub(crate) venue: Venue,
     pub(crate) shared: Arc<Shared>,
-    pub(crate) random: Random,
+    pub(crate) random: Rng,
     /// Keys and secrets that must stay refused, with the index of their record.
     pub(crate) revoked: Vec<(usize, Revoked)>,
     /// How often each day's directory in a host's archive was damaged.
@@ -237,7 +239,7 @@ impl Run {
         Ok(Self {
             venue,
             shared,
-            random: Random::new(seed, "faults"),
+            random: random_for(seed, "faults"),
             revoked: Vec::new(),
             decays: BTreeMap::new(),
             watch: None,

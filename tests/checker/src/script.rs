@@ -2,30 +2,15 @@
 
 use std::collections::VecDeque;
 
+use rialto_runtime::rng::Rng;
 use twox_hash::XxHash3_64;
 
 /// Requests name one of this many latest orders.
 const REACH: usize = 25;
 
-/// Random numbers that a seed repeats.
-#[derive(Clone, Debug)]
-pub(crate) struct Random(u64);
-
-impl Random {
-    /// Each `user` of a seed gets other numbers.
-    pub(crate) fn new(seed: u64, user: &str) -> Self {
-        Self(XxHash3_64::oneshot_with_seed(seed, user.as_bytes()))
-    }
-
-    pub(crate) fn below(&mut self, bound: usize) -> usize {
-        self.0 = self.0.wrapping_add(1);
-        let hash = XxHash3_64::oneshot(&self.0.to_le_bytes());
-        usize::try_from(hash % bound as u64).expect("below a usize")
-    }
-
-    pub(crate) fn pick<T: Clone>(&mut self, from: &[T]) -> T {
-        from[self.below(from.len())].clone()
-    }
+/// Each `user` of a seed gets other numbers.
+pub(crate) fn random_for(seed: u64, user: &str) -> Rng {
+    Rng::new(XxHash3_64::oneshot_with_seed(seed, user.as_bytes()))
 }
 
 /// A request. Others name it by its number, which counts from 1.
@@ -72,7 +57,7 @@ pub(crate) fn price(cents: u64) -> String {
 /// The endless requests of one client.
 #[derive(Debug)]
 pub(crate) struct Script {
-    random: Random,
+    random: Rng,
     steps: u32,
     /// The latest steps that make orders, newest first.
     orders: VecDeque<Step>,
@@ -80,12 +65,12 @@ pub(crate) struct Script {
 
 impl Script {
     pub(crate) fn new(seed: u64, client: &str) -> Self {
-        Self { random: Random::new(seed, client), steps: 0, orders: VecDeque::new() }
+        Self { random: random_for(seed, client), steps: 0, orders: VecDeque::new() }
     }
 
     /// Requests to send without waiting for answers: mostly a few, now and then thirty.
     pub(crate) fn burst(&mut self) -> Vec<Step> {
-        let count = if self.random.below(30) == 0 { 30 } else { 1 + self.random.below(2) };
+        let count = if self.random.index(30) == 0 { 30 } else { 1 + self.random.index(2) };
         (0..count).map(|at| self.step(at == 0)).collect()
     }
 
@@ -100,11 +85,11 @@ impl Script {
     fn step(&mut self, is_new_order: bool) -> Step {
         let Self { random, steps, orders } = self;
         let reach = random.pick(&[1, 2, 3, REACH]).min(orders.len());
-        let named = (!is_new_order && random.below(5) < 4).then(|| orders[random.below(reach)]);
-        let is_buy = named.map_or_else(|| random.below(2) == 0, |named| named.is_buy);
-        let shares = 10 * u32::try_from(1 + random.below(20)).expect("at most 20");
-        let cents = if is_buy { 2_496 } else { 2_499 } + random.below(6) as u64;
-        let action = match (named.map(|named| named.number), random.below(6)) {
+        let named = (!is_new_order && random.index(5) < 4).then(|| orders[random.index(reach)]);
+        let is_buy = named.map_or_else(|| random.index(2) == 0, |named| named.is_buy);
+        let shares = 10 * u32::try_from(1 + random.index(20)).expect("at most 20");
+        let cents = if is_buy { 2_496 } else { 2_499 } + random.index(6) as u64;
+        let action = match (named.map(|named| named.number), random.index(6)) {
             (None, kind) => Action::Enter { shares, cents, is_immediate: kind == 0 },
             (Some(of), 0..3) => Action::Replace { of, shares, cents },
             (Some(of), 3..5) => Action::Cancel { of },

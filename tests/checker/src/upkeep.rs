@@ -24,7 +24,7 @@ use crate::log::Log;
 use crate::market::{NIGHT, OPERATOR};
 use crate::records::now;
 use crate::run::Run;
-use crate::script::Random;
+use crate::script::random_for;
 
 /// The venue's `archive.keep_days`, and its `archive.copies` in the checker's directory.
 pub(crate) const KEPT_DATES: usize = 2;
@@ -49,7 +49,7 @@ pub(crate) fn start(shared: &Arc<Shared>, day_seconds: u64) {
     let [days, backups, filler] = [(); 3].map(|()| Arc::clone(shared));
     thread::spawn(move || roll_dates(&days, day_seconds * 1_000));
     thread::spawn(move || {
-        let mut random = Random::new(backups.seed, "backups");
+        let mut random = random_for(backups.seed, "backups");
         while backups.sends() {
             let _noted_in_commands_log = back_up(&backups.site, random.pick(&HOSTS));
             thread::sleep(2 * PAUSE);

@@ -8,7 +8,7 @@ use std::fs;
 use std::path::Path;
 use std::thread;
 
-use crate::Random;
+use crate::Rng;
 
 /// The most changes in one mutation.
 const CHANGES_MAX: usize = 6;
@@ -23,12 +23,12 @@ pub fn replay(corpus: &Path, target: fn(&[u8]), rounds: usize) {
     }
     let seed = std::env::var("RIALTO_SEED").map_or(1, |text| text.parse().expect("a number"));
     println!("RIALTO_SEED={seed}");
-    let mut random = Random(seed);
+    let mut random = Rng::new(seed);
     for _ in 0..rounds {
-        let (file, input) = &inputs[random.below(inputs.len())];
+        let (file, input) = &inputs[random.index(inputs.len())];
         let mut input = input.clone();
-        for _ in 0..=random.below(CHANGES_MAX) {
-            let (_, other) = &inputs[random.below(inputs.len())];
+        for _ in 0..=random.index(CHANGES_MAX) {
+            let (_, other) = &inputs[random.index(inputs.len())];
             mutate(&mut input, other, &mut random);
         }
         input.truncate(BYTES_MAX);
@@ -69,15 +69,15 @@ impl Drop for Shown<'_> {
 }
 
 /// Makes one small random change to `input`, possibly with a part of `other`.
-fn mutate(input: &mut Vec<u8>, other: &[u8], random: &mut Random) {
+fn mutate(input: &mut Vec<u8>, other: &[u8], random: &mut Rng) {
     const BOUNDARIES: [u8; 8] = [0, 1, 2, 0x20, 0x7F, 0x80, 0xFE, 0xFF];
-    let at = random.below(input.len().max(1));
-    let length = 1 + random.below(64);
-    match random.below(10) {
+    let at = random.index(input.len().max(1));
+    let length = 1 + random.index(64);
+    match random.index(10) {
         0 => input.truncate(at),
         1 => input.extend(random.bytes(length)),
         2 => {
-            let from = random.below(other.len().max(1));
+            let from = random.index(other.len().max(1));
             input.truncate(at);
             input.extend_from_slice(other.get(from..).unwrap_or_default());
         }
@@ -93,12 +93,12 @@ fn mutate(input: &mut Vec<u8>, other: &[u8], random: &mut Random) {
         }
         5 => {
             let end = (at + 4).min(input.len());
-            let boundary = BOUNDARIES[random.below(BOUNDARIES.len())];
+            let boundary = BOUNDARIES[random.index(BOUNDARIES.len())];
             input[at..end].fill(boundary);
         }
-        6 => input[at] = BOUNDARIES[random.below(BOUNDARIES.len())],
-        7 => input[at] = input[at].wrapping_add([1, 0xFF][random.below(2)]),
+        6 => input[at] = BOUNDARIES[random.index(BOUNDARIES.len())],
+        7 => input[at] = input[at].wrapping_add([1, 0xFF][random.index(2)]),
         8 => input[at] = random.bytes(1)[0],
-        _ => input[at] ^= 1 << random.below(8),
+        _ => input[at] ^= 1 << random.index(8),
     }
 }

@@ -31,7 +31,6 @@ mod plan;
 mod port;
 pub mod postgresql;
 pub mod process;
-mod random;
 mod running;
 mod scratch;
 mod session;
@@ -63,7 +62,7 @@ pub use deadlines::keep_users_deadlines;
 pub use http::Caller;
 pub use plan::{Backend, Transport, VenuePlan};
 pub use port::Port;
-pub use random::Random;
+pub use random::Rng;
 pub use running::Running;
 pub use scratch::Scratch;
 pub use session::Session;
@@ -73,6 +72,14 @@ pub use wait::{SOON, eventually, poll, wait_for};
 
 /// The text of `hwconfig/market-small.toml`.
 pub const SMALL_MARKET: &str = include_str!("../../../hwconfig/market-small.toml");
+
+/// The seed of this run: `RIALTO_SEED`, or 1. It is printed.
+pub fn seed() -> u64 {
+    let given = env::var("RIALTO_SEED").ok().and_then(|text| text.parse().ok());
+    let seed = given.unwrap_or(1);
+    eprintln!("RIALTO_SEED={seed}");
+    seed
+}
 
 /// Has a program write checkpoints in a day as short as a test's.
 pub fn checkpoint_often(command: &mut Command) -> &mut Command {

@@ -52,7 +52,7 @@ fn a_host_that_sends_version_1_is_refused_with_the_upgrade_step() {
 }
 
 mod long {
-    use rialto_harness::{Random, eventually, wait_for};
+    use rialto_harness::{eventually, wait_for};
 
     use crate::cluster::failover::Cluster;
     use crate::cluster::identity::long::{release, start};
@@ -72,7 +72,7 @@ mod long {
     #[test]
     fn under_load_an_upgrade_rolls_is_taken_back_and_rolls_again_and_loses_nothing() {
         let mut cluster = start(&[1, 2, 3]);
-        let traffic = Traffic::start_at(&cluster.nodes, Random::seed());
+        let traffic = Traffic::start_at(&cluster.nodes, rialto_harness::seed());
         for program in [None, Some(release()), None] {
             for at in 0..3 {
                 traffic.wait_for_new(MESSAGES);

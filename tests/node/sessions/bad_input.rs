@@ -3,7 +3,7 @@
 
 use rialto::types::{SessionId, Side};
 use rialto::wire::soup::{LoginAccepted, LoginReject, Packet};
-use rialto_harness::{Broker, CONNECTIONS_MAX, Node, Random, Setup, Site, order};
+use rialto_harness::{Broker, CONNECTIONS_MAX, Node, Rng, Setup, Site, order};
 
 use crate::replay::stop_and_replay;
 use crate::sessions::raw::{Raw, enter_message, enter_packet, login_packet, unsequenced};
@@ -131,29 +131,29 @@ fn an_operator_who_sends_invalid_commands_is_disconnected() {
 #[test]
 fn connections_full_of_garbage_do_not_affect_others() {
     const CONNECTIONS: usize = 300;
-    let seed = Random::seed();
-    let mut random = Random(seed);
+    let seed = rialto_harness::seed();
+    let mut random = Rng::new(seed);
     let mut node = Node::start();
     let mut beta = Broker::greeted(&node, "BETA01");
     let mut open = Vec::new();
     for number in 0..CONNECTIONS {
-        let mut garbage = match random.below(3) {
+        let mut garbage = match random.index(3) {
             0 => Vec::new(),
             1 => login_packet(&node, "ALFA01", 0),
             _ => enter_packet(1, order(Side::Buy, 100, "ACME", "25.00")),
         };
-        if random.below(2) == 0 && !garbage.is_empty() {
-            let at = random.below(garbage.len());
-            garbage[at] ^= 1 << random.below(8);
+        if random.index(2) == 0 && !garbage.is_empty() {
+            let at = random.index(garbage.len());
+            garbage[at] ^= 1 << random.index(8);
         }
-        let count = random.below(2_000);
+        let count = random.index(2_000);
         garbage.extend(random.bytes(count));
         // From another address, because some of the garbage is a wrong secret, after which the
         // exchange refuses logins from its sender for a while.
         let mut raw = Raw::connect_from(66, node.site.order_entry);
         raw.sends(&garbage);
         // Some connections stay open, others are closed at once, whatever the exchange does.
-        if random.below(2) == 0 && open.len() < 20 {
+        if random.index(2) == 0 && open.len() < 20 {
             open.push(raw);
         }
         if number % 30 == 0 {
@@ -172,18 +172,18 @@ fn connections_full_of_garbage_do_not_affect_others() {
 #[test]
 fn orders_with_random_fields_are_answered() {
     const ORDERS: u32 = 2_000;
-    let seed = Random::seed();
-    let mut random = Random(seed);
+    let seed = rialto_harness::seed();
+    let mut random = Rng::new(seed);
     let mut node = Node::start();
     let mut alfa = Broker::greeted(&node, "ALFA01");
     for number in 1..=ORDERS {
         let mut message = enter_message(number, order(Side::Buy, 100, "ACME", "25.00"));
         // One to three bytes of an otherwise valid order are random, or all after its number.
-        for _ in 0..=random.below(3) {
-            let at = 5 + random.below(message.len() - 7);
+        for _ in 0..=random.index(3) {
+            let at = 5 + random.index(message.len() - 7);
             message[at] = random.bytes(1)[0];
         }
-        if random.below(4) == 0 {
+        if random.index(4) == 0 {
             let fields = 5..message.len() - 2;
             let garbage = random.bytes(fields.len());
             message[fields].copy_from_slice(&garbage);

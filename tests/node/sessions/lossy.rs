@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 
 use rialto::client::Incoming;
 use rialto::types::Side;
-use rialto_harness::{Broker, Node, Random, SOON, order, said};
+use rialto_harness::{Broker, Node, Rng, SOON, order, said};
 
 use crate::replay::{port_stream, read_log};
 
@@ -15,12 +15,12 @@ use crate::replay::{port_stream, read_log};
 fn the_stream_is_complete_although_datagrams_are_lost_repeated_and_delayed() {
     const ORDERS: u32 = 600;
     let node = Node::start();
-    let seed = Random::seed();
+    let seed = rialto_harness::seed();
     let front = UdpSocket::bind("127.0.0.1:0").unwrap();
     let through = front.local_addr().unwrap();
     let is_over = AtomicBool::new(false);
     thread::scope(|scope| {
-        scope.spawn(|| lossy(&front, node.site.ufo, Random(seed), &is_over));
+        scope.spawn(|| lossy(&front, node.site.ufo, Rng::new(seed), &is_over));
         // Ends the other thread even if this one panics.
         let _over = Over(&is_over);
         let mut alfa = Broker::login_over_ufo_to(&node, through, "ALFA01", 1);
@@ -61,7 +61,7 @@ impl Drop for Over<'_> {
 
 /// Forwards datagrams between one client and the exchange, and loses, repeats and delays some of
 /// them.
-fn lossy(front: &UdpSocket, exchange: SocketAddr, mut random: Random, is_over: &AtomicBool) {
+fn lossy(front: &UdpSocket, exchange: SocketAddr, mut random: Rng, is_over: &AtomicBool) {
     let back = UdpSocket::bind("127.0.0.1:0").unwrap();
     back.connect(exchange).unwrap();
     for socket in [front, &back] {
@@ -81,14 +81,14 @@ fn lossy(front: &UdpSocket, exchange: SocketAddr, mut random: Random, is_over: &
         }
         thread::sleep(Duration::from_micros(200));
         for (up, bytes) in came {
-            match random.below(10) {
+            match random.index(10) {
                 0 => {}
                 1 => late.push((up, bytes)),
                 2 => late.extend([(up, bytes.clone()), (up, bytes)]),
                 _ => late.insert(0, (up, bytes)),
             }
         }
-        let keep = if random.below(4) == 0 { 0 } else { late.len().min(2) };
+        let keep = if random.index(4) == 0 { 0 } else { late.len().min(2) };
         while late.len() > keep {
             let (up, bytes) = late.remove(0);
             let _ = match (up, client) {

@@ -12,7 +12,7 @@ use rialto::engine::FrameList;
 use rialto::types::event::Event;
 use rialto::types::{Nanos, PortId, PortName, SessionId, Side};
 use rialto::wire::soup::{CLIENT_HEARTBEAT, LOGOUT_REQUEST, LoginReject, LoginRequest};
-use rialto_harness::{Broker, Node, Random, eventually, immediate, order};
+use rialto_harness::{Broker, Node, Rng, eventually, immediate, order};
 
 use crate::replay::{port_stream, read_log};
 use crate::sessions::raw::{Raw, enter_packet, login_bytes, login_packet};
@@ -200,10 +200,10 @@ fn two_clients_that_compete_for_a_port_do_not_disturb_others() {
 #[test]
 fn the_split_of_the_bytes_does_not_matter() {
     let mut node = Node::start();
-    let seed = Random::seed();
-    let mut random = Random(seed);
+    let seed = rialto_harness::seed();
+    let mut random = Rng::new(seed);
     let pieces: [Box<dyn FnMut() -> usize>; 4] =
-        [Box::new(|| 1), Box::new(|| 2), Box::new(|| 7), Box::new(|| 1 + random.below(60))];
+        [Box::new(|| 1), Box::new(|| 2), Box::new(|| 7), Box::new(|| 1 + random.index(60))];
     for ((port, mut piece), number) in crate::traffic::PORTS.into_iter().zip(pieces).zip(0..) {
         let mut stream = login_packet(&node, port, 1);
         for number in 1..=3 {

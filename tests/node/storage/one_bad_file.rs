@@ -12,7 +12,7 @@ use std::path::{Path, PathBuf};
 use rialto::event_store::{Control, ControlFile, write_out};
 use rialto::sys::log_memory::remove_hot_segments;
 use rialto::types::{FrameHeader, Line, SessionId};
-use rialto_harness::{Broker, Logs, Node, Random, Setup, Site, eventually, must_say, wait_for};
+use rialto_harness::{Broker, Logs, Node, Rng, Setup, Site, eventually, must_say, wait_for};
 
 use crate::replay::{Replay, read_log};
 use crate::storage::recovery::{control_of, durable_now, holds_order};
@@ -76,7 +76,7 @@ impl Files {
     }
 
     /// Loses most pages of a log from the position `synced` on.
-    fn lose_pages(&mut self, log: &str, synced: u64, random: &mut Random) {
+    fn lose_pages(&mut self, log: &str, synced: u64, random: &mut Rng) {
         for number in 0.. {
             let path = PathBuf::from(format!("logs/{log}/{number:08}.seg"));
             let Some(segment) = self.0.get_mut(&path) else { return };
@@ -85,7 +85,7 @@ impl Files {
             let mut at = first.max(size_of::<Line>());
             while at < SEGMENT_BYTES {
                 let next_page = (at + 1).next_multiple_of(PAGE_BYTES);
-                if random.below(4) > 0 {
+                if random.index(4) > 0 {
                     segment[at..next_page].fill(0);
                 }
                 at = next_page;
@@ -170,7 +170,7 @@ fn fill_segment(node: &Node, flood: &mut Flood, number: u64) {
 
 impl History {
     /// Each run fills a segment, so the journal has only the newer segments.
-    fn new(end: End, random: &mut Random) -> Self {
+    fn new(end: End, random: &mut Rng) -> Self {
         let setup = Setup {
             logs: Logs::OnDisk,
             segment_mib: 1,
@@ -236,19 +236,19 @@ impl History {
     }
 
     /// The files at the end with this harm done to one; `None` if it changes nothing.
-    fn harmed(&self, path: &Path, harm: Harm, other: &Self, random: &mut Random) -> Option<Files> {
+    fn harmed(&self, path: &Path, harm: Harm, other: &Self, random: &mut Rng) -> Option<Files> {
         let mut files = self.at_the_end.clone();
         let bytes = files.0.get_mut(path).unwrap();
         let used = bytes.iter().rposition(|byte| *byte != 0)? + 1;
         // The end of a file matters most.
-        let at = if random.below(2) == 0 { random.below(used) } else { used - 1 };
+        let at = if random.index(2) == 0 { random.index(used) } else { used - 1 };
         match harm {
             Harm::Missing => drop(files.0.remove(path)),
             Harm::Blank => bytes.fill(0),
             Harm::OfTheLastOrderlyStop => bytes.clone_from(self.at_orderly_stop.0.get(path)?),
             Harm::OfEarlierInTheRun => bytes.clone_from(self.earlier_in_the_run.0.get(path)?),
             Harm::Foreign => bytes.clone_from(other.at_the_end.0.get(path)?),
-            Harm::FlippedBit => bytes[at] ^= 1 << random.below(8),
+            Harm::FlippedBit => bytes[at] ^= 1 << random.index(8),
             Harm::RuinedBlock => bytes.chunks_mut(PAGE_BYTES).nth(at / PAGE_BYTES)?.fill(0xA5),
             Harm::CutShort => bytes.truncate(at),
         }
@@ -288,7 +288,7 @@ enum Outcome {
 
 /// Tries `count` pairs of a file and a harm, of which most concern the files with the only truth.
 fn try_bad_files(end: End, count: usize) {
-    let mut random = Random(Random::seed() + end as u64);
+    let mut random = Rng::new(rialto_harness::seed() + end as u64);
     let mut history = History::new(end, &mut random);
     let other = History::new(end, &mut random);
     history.at_the_end.lay_out(&history.node.site);
@@ -298,7 +298,7 @@ fn try_bad_files(end: End, count: usize) {
     let mut cases: Vec<_> = paths.flat_map(|path| HARMS.map(|harm| (path.clone(), harm))).collect();
     cases.sort_by_cached_key(|(path, _)| {
         let is_truth = path.starts_with("logs/commands") || path.ends_with("control");
-        random.below(if is_truth { 100 } else { 600 })
+        random.index(if is_truth { 100 } else { 600 })
     });
     let mut refusals = 0;
     let mut tried = 0;

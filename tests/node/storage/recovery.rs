@@ -15,7 +15,7 @@ use rialto::types::event::Event;
 use rialto::types::{AccountId, AssetKind, Epoch, FrameHeader, Line, Position, Side, Symbol};
 use rialto::wire::ouch::Outbound;
 use rialto_harness::{
-    Broker, Logs, Node, Random, SOON, Setup, Site, eventually, must_say, rialto, said, succeeds,
+    Broker, Logs, Node, Rng, SOON, Setup, Site, eventually, must_say, rialto, said, succeeds,
 };
 
 use crate::commands::tools::counters;
@@ -28,12 +28,12 @@ const KILLS: usize = 20;
 
 #[test]
 fn a_node_killed_under_load_loses_and_repeats_nothing() {
-    let seed = Random::seed();
-    let mut random = Random(seed);
+    let seed = rialto_harness::seed();
+    let mut random = Rng::new(seed);
     let mut node = Node::start();
     let traffic = Traffic::start(&node, seed);
     for kill in 0..KILLS {
-        traffic.wait(200 + random.below(4_000));
+        traffic.wait(200 + random.index(4_000));
         node.kill9();
         if kill % 4 == 3 {
             // A missing event log is derived again from the commands.

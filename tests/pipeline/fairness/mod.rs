@@ -8,7 +8,7 @@ mod world;
 use rialto::types::command::Command;
 use rialto::types::{FRAME_COMMANDS_MAX, Nanos, Side};
 use rialto::wire::soup::CLIENT_HEARTBEAT;
-use rialto_harness::Random;
+use rialto_harness::Rng;
 
 use self::world::{BrokerHost, World};
 
@@ -54,14 +54,14 @@ impl World {
 
     fn burst(&mut self, at: usize, orders: usize) {
         for _ in 0..orders {
-            self.brokers[at].enters([Side::Buy, Side::Sell][self.random.below(2)]);
+            self.brokers[at].enters([Side::Buy, Side::Sell][self.random.index(2)]);
         }
     }
 
     /// One of the things that brokers do. The last broker reads nothing.
     fn stir(&mut self) {
-        let at = self.random.below(self.brokers.len());
-        match self.random.below(100) {
+        let at = self.random.index(self.brokers.len());
+        match self.random.index(100) {
             0 => self.moves(at),
             1..4 => self.burst(at, 100),
             4..25 => self.brokers[at].unsent.extend(CLIENT_HEARTBEAT),
@@ -69,26 +69,26 @@ impl World {
             _ => {}
         }
         let all_but_one = self.brokers[at].unsent.len().saturating_sub(1).max(1);
-        let most = [1, 30, all_but_one, usize::MAX, usize::MAX][self.random.below(5)];
+        let most = [1, 30, all_but_one, usize::MAX, usize::MAX][self.random.index(5)];
         self.sends(at, most);
     }
 }
 
 #[test]
 fn the_log_has_the_order_of_the_wire_whatever_the_network_and_the_stages_do() {
-    let seed = Random::seed();
+    let seed = rialto_harness::seed();
     for (brokers, over_ufo, shards) in [(4, 1, 1), (30, 8, 3), (200, 8, 1), (200, 8, 2)] {
         let mut world = World::sharded(seed, brokers, over_ufo, shards);
         world.brokers.last_mut().unwrap().reads = false;
         for phase in 0..8 {
             world.trouble = [0, 10, 50][phase % 3];
-            world.speeds = [(); 4].map(|()| [5, 30, 100, 100][world.random.below(4)]);
+            world.speeds = [(); 4].map(|()| [5, 30, 100, 100][world.random.index(4)]);
             // A stage stands still until the gateway pushes back.
             if (2..6).contains(&phase) {
                 (world.speeds[0], world.speeds[1 + usize::from(seed % 2 == 1)]) = (100, 0);
             }
             for _ in 0..100 {
-                for _ in 0..world.random.below(9) {
+                for _ in 0..world.random.index(9) {
                     world.stir();
                 }
                 world.steps(1);

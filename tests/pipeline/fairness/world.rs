@@ -12,7 +12,7 @@ use rialto::net::ethernet::{ETHER_TYPE_ARP, MacAddress};
 use rialto::net::ipv4::Ipv4Network;
 use rialto::net::{ClientConnection, ClientHost, MemoryDevice, Stack};
 use rialto::types::{Nanos, Side, TimeInForce};
-use rialto_harness::Random;
+use rialto_harness::Rng;
 use rialto_harness::pipeline::orders::{order, packet};
 use rialto_harness::pipeline::{Pipeline, port_name, ports};
 
@@ -65,7 +65,7 @@ pub(super) struct World {
     queues: Vec<BTreeMap<(Nanos, usize), Vec<u8>>>,
     frames: usize,
     pub(super) tap: Tap,
-    pub(super) random: Random,
+    pub(super) random: Rng,
     /// Of 1,000 frames, this many are lost, and as many are late.
     pub(super) trouble: usize,
     /// In how many of 100 steps gateway, sequencer, engine and publisher have a duty cycle.
@@ -114,7 +114,7 @@ impl World {
             queues: vec![BTreeMap::new(); 1 + shards],
             frames: 0,
             tap: Tap::default(),
-            random: Random(seed),
+            random: Rng::new(seed),
             trouble: 0,
             speeds: [100; 4],
         };
@@ -205,8 +205,8 @@ impl World {
     }
 
     fn switch(&mut self, direction: usize, frame: Vec<u8>) {
-        let luck = if payload(&frame).is_some() { self.random.below(1_000) } else { usize::MAX };
-        let delay = if luck < 2 * self.trouble { self.random.next_u64() % 2_000 } else { 0 };
+        let luck = if payload(&frame).is_some() { self.random.index(1_000) } else { usize::MAX };
+        let delay = if luck < 2 * self.trouble { self.random.next() % 2_000 } else { 0 };
         let due = self.pipeline.core.now.after(Nanos::from_micros(delay));
         self.frames += 1;
         if luck >= self.trouble {
@@ -229,7 +229,7 @@ impl World {
             let Pipeline { market_data, core, .. } = &mut self.pipeline;
             let stages: [&mut dyn Agent; 3] = [&mut core.sequencer, &mut core.engine, market_data];
             for (stage, speed) in stages.into_iter().zip(&self.speeds[1..]) {
-                if self.random.below(100) < *speed {
+                if self.random.index(100) < *speed {
                     stage.do_work(core.now).unwrap();
                 }
             }
@@ -243,7 +243,7 @@ impl World {
     fn run_gateway(&mut self, at: usize) {
         let now = self.pipeline.core.now;
         let is_overdue = now.since(self.ports[at].1) > Nanos::from_millis(10);
-        if self.hung == Some(at) || (self.random.below(100) >= self.speeds[0] && !is_overdue) {
+        if self.hung == Some(at) || (self.random.index(100) >= self.speeds[0] && !is_overdue) {
             return;
         }
         self.ports[at].1 = now;

@@ -1,6 +1,7 @@
 //! A line with a delay, a speed, a queue and losses, and at its end a broker that acknowledges as
 //! Linux does: every second full segment or after 40 ms, gaps and duplicates at once and by SACK.
 
+use rialto_runtime::rng::Rng;
 use smoltcp::wire::{TcpControl, TcpRepr, TcpSeqNumber};
 
 use super::by_hand::{Bench, bench, parsed, peer, syn};
@@ -50,11 +51,9 @@ pub(super) fn these(numbers: impl IntoIterator<Item = usize>) -> Box<dyn FnMut()
 }
 
 /// Loses `percent` of the segments at random.
-pub(super) fn randomly(percent: u64, mut seed: u64) -> Box<dyn FnMut() -> bool> {
-    Box::new(move || {
-        seed = seed.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1_442_695_040_888_963_407);
-        (seed >> 33) % 100 < percent
-    })
+pub(super) fn randomly(percent: u64, seed: u64) -> Box<dyn FnMut() -> bool> {
+    let mut random = Rng::new(seed);
+    Box::new(move || random.below(100) < percent)
 }
 
 impl Line {

@@ -10,7 +10,7 @@ use crate::Failure;
 use crate::hosts::HOSTS;
 use crate::market::FIX;
 use crate::records::{DeskAction, Payment, Transfer, now};
-use crate::script::{Random, price};
+use crate::script::{price, random_for};
 
 const INTERVAL: Duration = Duration::from_millis(600);
 /// References of the desk's deposits are above this.
@@ -27,7 +27,7 @@ impl Shared {
 }
 
 pub(super) fn run(shared: &Shared) -> ! {
-    let mut random = Random::new(shared.seed, "desk");
+    let mut random = random_for(shared.seed, "desk");
     let mut turn = 0;
     loop {
         thread::sleep(INTERVAL * shared.throttle());

@@ -16,7 +16,7 @@ use super::{CONNECT, PAUSE, Pace, Shared};
 use crate::Failure;
 use crate::market::{API_PORT, REST, address};
 use crate::records::{Answer, Call, OrderRow, Position, Shown, now, number};
-use crate::script::{Action, Random, Step, id, price};
+use crate::script::{Action, Step, id, price, random_for};
 
 /// Attempts of a request whose outcome is unknown.
 const ATTEMPTS: usize = 5;
@@ -115,7 +115,7 @@ pub(super) fn poll_market(shared: &Shared, host: u32) -> ! {
 type Made = Arc<OnceLock<Option<u64>>>;
 
 pub(super) fn run(shared: &Shared) -> ! {
-    let (mut pace, mut random) = (Pace::new(shared, REST), Random::new(shared.seed, "hosts"));
+    let (mut pace, mut random) = (Pace::new(shared, REST), random_for(shared.seed, "hosts"));
     let mut made = BTreeMap::<u32, Made>::new();
     loop {
         thread::scope(|scope| {

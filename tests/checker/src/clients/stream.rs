@@ -12,10 +12,10 @@ use super::{CONNECT, PAUSE, SILENCE_MS, Shared};
 use crate::Failure;
 use crate::market::{API_PORT, address};
 use crate::records::{FillRow, OrderRow, Position, Shown, Span, now, number};
-use crate::script::Random;
+use crate::script::random_for;
 
 pub(super) fn run(shared: &Shared) -> ! {
-    let mut random = Random::new(shared.seed, "stream");
+    let mut random = random_for(shared.seed, "stream");
     loop {
         if let Err(error) = listen(shared, random.pick(&[None, Some(1), Some(2), Some(3)])) {
             shared.note("WebSocket", error);

@@ -5,7 +5,9 @@ use std::fs::File;
 use std::io;
 use std::os::unix::fs::FileExt as _;
 
-use crate::script::Random;
+use rialto_runtime::rng::Rng;
+
+use crate::script::random_for;
 
 /// The unit that a drive writes whole or not at all.
 const SECTOR_BYTES: usize = 512;
@@ -68,18 +70,13 @@ impl Drive {
 
     /// Writes each cached sector to a copy of the image with a probability of `percent`, as a drive
     /// may have done before its power failed. Returns the number of cached sectors.
-    pub(super) fn spill(
-        &self,
-        copy: &File,
-        percent: usize,
-        random: &mut Random,
-    ) -> io::Result<usize> {
+    pub(super) fn spill(&self, copy: &File, percent: usize, random: &mut Rng) -> io::Result<usize> {
         let mut sectors = 0;
         for write in &self.cache {
             let offsets = (write.offset..).step_by(SECTOR_BYTES);
             for (offset, sector) in offsets.zip(write.bytes.chunks(SECTOR_BYTES)) {
                 sectors += 1;
-                if random.below(100) < percent {
+                if random.index(100) < percent {
                     copy.write_all_at(sector, offset)?;
                 }
             }
@@ -106,7 +103,7 @@ mod tests {
         let (after, mut bytes) = (drive(), vec![0; BYTES]);
         before.image.read_exact_at(&mut bytes, 0).unwrap();
         after.image.write_all_at(&bytes, 0).unwrap();
-        before.spill(&after.image, percent, &mut Random::new(1, "test")).unwrap();
+        before.spill(&after.image, percent, &mut random_for(1, "test")).unwrap();
         let bytes = after.read(0, BYTES).unwrap();
         assert!(bytes.chunks(SECTOR_BYTES).all(|sector| sector == [sector[0]; SECTOR_BYTES]));
         bytes.into_iter().step_by(SECTOR_BYTES).collect()

@@ -27,7 +27,7 @@ use serde::{Deserialize, Serialize};
 use super::DISK_BYTES;
 use super::drive::Drive;
 use crate::Failure;
-use crate::script::Random;
+use crate::script::random_for;
 
 /// The time that a slow disk takes for a write. A sync needs several.
 const SLOW_WRITE: Duration = Duration::from_secs(1);
@@ -129,7 +129,7 @@ impl Shared {
                 let copy = File::options().write(true).open(copy)?;
                 let state = self.lock();
                 let (_, drive) = state.drives.last_key_value().ok_or("it is not attached")?;
-                Ok(drive.spill(&copy, percent, &mut Random::new(seed, "cache"))?)
+                Ok(drive.spill(&copy, percent, &mut random_for(seed, "cache"))?)
             }
         }
     }

@@ -31,23 +31,23 @@ impl Run {
         let mut days = sessions(&site.data(host).join("archive"))?;
         days.retain(|(_, day)| self.decays.get(day).is_none_or(|count| *count < DECAYS_OF_DAY_MAX));
         let place = self.random.pick(&["commands", "commands", "events", "events", "archive"]);
-        let day = days.get(self.random.below(days.len().max(1))).filter(|_| place == "archive");
+        let day = days.get(self.random.index(days.len().max(1))).filter(|_| place == "archive");
         let (path, used) = if let Some((_, day)) = day {
             *self.decays.entry(day.clone()).or_default() += 1;
             self.await_copies()?;
             let files = verify_copy(day)?.files;
-            let file = &files[self.random.below(files.len())];
+            let file = &files[self.random.index(files.len())];
             (day.join(&file.name), 0..file.bytes)
         } else {
             self.old_frames(host, if place == "commands" { place } else { "events" })?
         };
         let before = (self.replay().ok(), site.counter(host, "replica.incarnation"));
         // One in four is found by the next start.
-        let restarts = self.random.below(4) == 0;
+        let restarts = self.random.index(4) == 0;
         if restarts {
             self.venue.hosts.stop(host, "KILL")?;
         }
-        let at = used.start + self.random.below(usize::try_from(used.end - used.start)?) as u64;
+        let at = used.start + self.random.index(usize::try_from(used.end - used.start)?) as u64;
         let block = at - at % BLOCK_BYTES;
         let range = if is_block { block..used.end.min(block + BLOCK_BYTES) } else { at..at + 1 };
         eprintln!("    bytes {range:?} of {}; restarts: {restarts}", path.display());
@@ -57,7 +57,7 @@ impl Run {
         };
         // Retention may take the segment at any time.
         let sound = read().unwrap_or_default();
-        let bit = 1 << self.random.below(8);
+        let bit = 1 << self.random.index(8);
         let bad: Vec<_> = sound.iter().map(|byte| if is_block { 0 } else { byte ^ bit }).collect();
         if let Ok(file) = File::options().write(true).open(&path) {
             file.write_all_at(&bad, range.start)?;
@@ -123,7 +123,7 @@ impl Run {
         fs::create_dir(site.directory.join("image"))?;
         output(Command::new("cp").arg("-a").args([&root, &image]))?;
         Hosts::signal(&processes, "CONT");
-        if self.random.below(2) == 0 {
+        if self.random.index(2) == 0 {
             self.venue.hosts.stop(host, "KILL")?;
             self.venue.hosts.adopt(host, site.spawn(host, "run --new-incarnation")?);
         }

@@ -47,7 +47,7 @@ impl Run {
         if lies {
             self.await_trading()?;
         }
-        self.venue.pass(500 + self.random.below(3_000) as u64)?;
+        self.venue.pass(500 + self.random.index(3_000) as u64)?;
         let stalls = self.misbehave(hosts, Behaviour::Hangs)?;
         let all: Vec<_> = hosts.iter().flat_map(|host| self.venue.hosts.processes(*host)).collect();
         Hosts::signal(&all, "STOP");
@@ -55,7 +55,7 @@ impl Run {
         for &host in hosts {
             // Without flushes, only the loss of the whole cache leaves a sound file system.
             let percent = if lies { 0 } else { self.random.pick(&KEPT_PERCENT) };
-            site.power_off(host, percent, self.random.below(1 << 30) as u64)?;
+            site.power_off(host, percent, self.random.index(1 << 30) as u64)?;
         }
         drop((lying, stalls));
         hosts.iter().try_for_each(|host| self.venue.hosts.stop(*host, "KILL"))?;

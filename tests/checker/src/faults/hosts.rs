@@ -210,7 +210,7 @@ impl Run {
         // The file is longer than its records, and zeroes follow them.
         let used = fs::read(&path)?.iter().rposition(|byte| *byte != 0).unwrap_or(0);
         let journal = fs::File::options().write(true).open(&path)?;
-        journal.write_all_at(b"damage", self.random.below(used + 1) as u64)?;
+        journal.write_all_at(b"damage", self.random.index(used + 1) as u64)?;
         Hosts::signal(&[gateway], "KILL");
         self.await_companion(leader, "fix", Some(gateway)).map(drop)
     }

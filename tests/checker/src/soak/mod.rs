@@ -24,7 +24,7 @@ use crate::market::DAY_SECONDS_MAX;
 use crate::records::Time;
 use crate::rules::Rule;
 use crate::run::Run;
-use crate::script::Random;
+use crate::script::random_for;
 use crate::{Arguments, Failure};
 
 /// The faults, each as often as it is listed, and for those of the leader the name in the report.
@@ -99,10 +99,10 @@ impl Soak {
     /// Causes a fault every 2 to 12 seconds until the time is over.
     fn disturb(&mut self, whole: Duration) -> Result<(), Failure> {
         self.run.await_trading()?;
-        let (began, mut random) = (Instant::now(), Random::new(self.report.seed, "soak"));
+        let (began, mut random) = (Instant::now(), random_for(self.report.seed, "soak"));
         loop {
             let mut running = BTreeMap::new();
-            for _ in 0..2 + random.below(11) {
+            for _ in 0..2 + random.index(11) {
                 self.run.venue.pass(1_000)?;
                 self.measure(&mut running);
                 self.report.seconds = began.elapsed().as_secs();

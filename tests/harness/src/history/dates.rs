@@ -24,7 +24,7 @@ use super::flow::{GTC, Share, change, trade};
 use super::{
     ALFA, BETA, Exchange, SLOW, amend_some, day_end, day_of_busts, day_of_order_types, eventful_day,
 };
-use crate::{Random, Venue, VenuePlan};
+use crate::{Rng, Venue, VenuePlan};
 
 const CALM: Symbol = Symbol(*b"CALM    ");
 const DATES: u64 = 5;
@@ -34,7 +34,7 @@ const DAY_S: u64 = 86_400;
 /// open, after a lunch break. Calls `pause` before each session ends and before the next starts.
 pub fn live(exchange: &mut Exchange, seed: u64, mut pause: impl FnMut(&mut Exchange)) {
     let shares = [("ACME", 250_000), ("DOTS", 70_000), ("GONE", 5_000)].to_vec();
-    let mut life = Life { exchange, random: Random(seed), shares, pause: &mut pause };
+    let mut life = Life { exchange, random: Rng::new(seed), shares, pause: &mut pause };
     life.earlier_versions();
     life.grow();
     life.date_with_a_break();
@@ -61,7 +61,7 @@ pub fn venue(plan: VenuePlan, seed: u64) -> Venue {
 
 struct Life<'a> {
     exchange: &'a mut Exchange,
-    random: Random,
+    random: Rng,
     shares: Vec<Share>,
     pause: &'a mut dyn FnMut(&mut Exchange),
 }

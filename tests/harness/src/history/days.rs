@@ -11,7 +11,7 @@ use zerocopy::FromZeros;
 
 use super::exchange::{ALFA, BETA, Exchange, SLOW};
 use super::flow::trade;
-use crate::Random;
+use crate::Rng;
 
 /// A day with everything that can happen to a limit order, followed by `more` random orders.
 pub fn eventful_day(exchange: &mut Exchange, more: u32) -> SessionId {
@@ -60,7 +60,7 @@ pub fn eventful_day(exchange: &mut Exchange, more: u32) -> SessionId {
     exchange.set_phase("BOLT", Phase::ClosingAuction);
     exchange.cancel(ALFA, 6);
     exchange.transfer(2, "USD", -5_000_000);
-    trade(exchange, &mut Random(1), &[("ACME", 250_000), ("DOTS", 70_000)], more);
+    trade(exchange, &mut Rng::new(1), &[("ACME", 250_000), ("DOTS", 70_000)], more);
     session
 }
 

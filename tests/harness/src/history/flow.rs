@@ -5,7 +5,7 @@ use rialto_protocol::types::{AccountId, ClientOrderId, Conditions, Date, Nanos, 
 
 use super::days::{cancel, fill_or_kill, good_till, hidden, market, mass_cancel, modify, reserve};
 use super::{ALFA, BETA, Exchange};
-use crate::Random;
+use crate::Rng;
 
 /// A symbol, and the price around which it trades.
 pub(super) type Share = (&'static str, u64);
@@ -13,58 +13,58 @@ pub(super) type Share = (&'static str, u64);
 pub(super) const GTC: Conditions =
     Conditions { last_date: Conditions::NO_DATE, ..Conditions::NONE };
 
-fn below(random: &mut Random, bound: u32) -> u32 {
-    random.below(bound as usize).try_into().unwrap()
+fn below(random: &mut Rng, bound: u32) -> u32 {
+    random.index(bound as usize).try_into().unwrap()
 }
 
 /// Enters `count` orders of the types that the active rules have, at prices so close that many
 /// trade, and requests about open orders. A frame has several commands.
-pub(super) fn trade(exchange: &mut Exchange, random: &mut Random, shares: &[Share], count: u32) {
+pub(super) fn trade(exchange: &mut Exchange, random: &mut Rng, shares: &[Share], count: u32) {
     for nth in 1..=count {
-        let share = shares[random.below(shares.len())];
+        let share = shares[random.index(shares.len())];
         enter(exchange, random, share);
-        if random.below(2) == 0 {
+        if random.index(2) == 0 {
             change(exchange, random, share.0);
         }
         if nth % 8 == 0 || nth == count {
             exchange.seal();
         }
         if nth % 24 == 0 {
-            exchange.wait(1 << random.below(7));
+            exchange.wait(1 << random.index(7));
         }
     }
 }
 
-fn enter(exchange: &mut Exchange, random: &mut Random, (symbol, middle): Share) {
+fn enter(exchange: &mut Exchange, random: &mut Rng, (symbol, middle): Share) {
     let (number, version) = (exchange.number(), exchange.engine.version());
     // Account 3 opens with version 4. It has no deposited shares, and may sell short.
     let owners = [(ALFA, 1), (BETA, 2), (ALFA, 3)];
-    let (port, account) = owners[random.below(if version < 4 { 2 } else { 3 })];
+    let (port, account) = owners[random.index(if version < 4 { 2 } else { 3 })];
     let sides = [Side::Buy, Side::Sell, Side::Buy, Side::SellShort, Side::SellShortExempt];
-    let side = sides[random.below(if account == 3 { 5 } else { 2 })];
-    let [price, stop] = [(); 2].map(|()| middle + random.next_u64() % 12);
-    let what = format!("{} {symbol} {price}", 1 + random.below(300));
-    let self_match = if port == BETA { b"\0OWD"[random.below(4)] } else { 0 };
+    let side = sides[random.index(if account == 3 { 5 } else { 2 })];
+    let [price, stop] = [(); 2].map(|()| middle + random.next() % 12);
+    let what = format!("{} {symbol} {price}", 1 + random.index(300));
+    let self_match = if port == BETA { b"\0OWD"[random.index(4)] } else { 0 };
     let order = exchange.order(port, number, side, &what);
     let order = NewOrder { account: AccountId(account), self_match, ..order };
-    let mut order = match random.below(14) {
+    let mut order = match random.index(14) {
         0 => hidden(order),
         1 | 2 => reserve(order, 20 + below(random, 60)),
         3 => fill_or_kill(order),
         4 => market(order),
         5 => good_till(order, 1 + below(random, 3)),
         6 => NewOrder { post_only: b'P', ..order },
-        7 => NewOrder { cross_type: b"OCH"[random.below(3)], ..order },
-        8 => NewOrder { display: b'A', time_in_force: b"05E"[random.below(3)], ..order },
+        7 => NewOrder { cross_type: b"OCH"[random.index(3)], ..order },
+        8 => NewOrder { display: b'A', time_in_force: b"05E"[random.index(3)], ..order },
         _ => order,
     };
     let mut conditions = Conditions::NONE;
     if version >= 4 && order.cross_type == b'N' {
-        let date = Date::of(exchange.now.after(Nanos::from_secs(random.next_u64() % 3 * 86_400)));
-        conditions.stop = Price(if random.below(5) == 0 { stop } else { 0 });
-        if order.time_in_force == b'0' && random.below(3) > 0 {
+        let date = Date::of(exchange.now.after(Nanos::from_secs(random.next() % 3 * 86_400)));
+        conditions.stop = Price(if random.index(5) == 0 { stop } else { 0 });
+        if order.time_in_force == b'0' && random.index(3) > 0 {
             order.time_in_force = Conditions::GOOD_TILL_CANCELED;
-            conditions.last_date = [GTC.last_date, date.number()][random.below(2)];
+            conditions.last_date = [GTC.last_date, date.number()][random.index(2)];
         }
     }
     let id =
@@ -73,21 +73,21 @@ fn enter(exchange: &mut Exchange, random: &mut Random, (symbol, middle): Share) 
 }
 
 /// Cancels, reduces, modifies or replaces an order that was open before the current frame.
-pub(super) fn change(exchange: &mut Exchange, random: &mut Random, symbol: &str) {
+pub(super) fn change(exchange: &mut Exchange, random: &mut Rng, symbol: &str) {
     let (number, facts) = (exchange.number(), exchange.facts());
-    let open = facts.open.iter().nth(random.below(facts.open.len().max(1)));
+    let open = facts.open.iter().nth(random.index(facts.open.len().max(1)));
     let order = open.map(|number| &facts.orders[number]);
     // The orders of CALM are scripted.
     let Some(order) = order.filter(|it| it.symbol != "CALM").cloned() else { return };
     let (port, old, shares) = (order.port, order.user_ref_num, 1 + below(random, 300));
     let side = if order.side == 'B' { Side::Buy } else { Side::Sell };
-    match random.below(100) {
+    match random.index(100) {
         0 => drop(exchange.push(&mass_cancel(exchange, port, number, symbol))),
         1..25 => drop(exchange.push(&cancel(exchange, port, old, 0))),
         25..40 => drop(exchange.push(&cancel(exchange, port, old, shares))),
         40..60 => drop(exchange.push(&modify(exchange, (port, old), side, shares))),
         _ => {
-            let terms = (shares, order.price + random.next_u64() % 3 - 1);
+            let terms = (shares, order.price + random.next() % 3 - 1);
             let replace = exchange.replace_of(port, (old, number), terms);
             let time_in_force = if order.conditions.last_date == 0 { b'0' } else { b'1' };
             let replace = Replace { time_in_force, ..replace }.keeping_place(shares % 2 == 0);

@@ -13,13 +13,13 @@ use rialto_protocol::types::{
 };
 
 use super::{Exchange, Facts, Order, live};
-use crate::{Random, Scratch};
+use crate::Scratch;
 
 #[test]
 fn the_history_has_every_kind_of_command_event_and_order() {
     let logs = Scratch::in_memory();
     let mut exchange = Exchange::new(&logs);
-    live(&mut exchange, Random::seed(), |_| ());
+    live(&mut exchange, crate::seed(), |_| ());
     let (facts, mut seen, mut missing) = (exchange.facts(), BTreeSet::new(), Vec::new());
     for (log, kind) in [("commands", "CommandKind"), ("events", "EventKind")] {
         let mut log = Reader::open(&logs.join(log)).unwrap();
@@ -126,7 +126,7 @@ fn the_views_of_market_data_agree_with_the_history_also_after_a_restart() {
         agree(&mut running, exchange.facts());
         agree(&mut start(exchange, Some("restarted")), exchange.facts());
     };
-    live(&mut exchange, Random::seed(), &mut check);
+    live(&mut exchange, crate::seed(), &mut check);
     check(&mut exchange);
     // As `rialto book`, `candles` and `trades` read them.
     agree(&mut start(&exchange, None), exchange.facts());

@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use rialto_config::venue::Program;
 use rialto_event_store::Reader;
 use rialto_harness::history::{self, Facts, Fill, Order, same_rows};
-use rialto_harness::{Caller, Random, eventually};
+use rialto_harness::{Caller, eventually};
 use rialto_market_data::views::Resolution;
 use rialto_protocol::types::Price;
 use rialto_protocol::types::event::InstrumentDefined;
@@ -20,7 +20,8 @@ const MILLISECOND: u64 = 1_000_000;
 
 #[test]
 fn every_query_agrees_with_the_history() {
-    let venue = history::venue(plan(1).only(&[Program::Api, Program::Reporter]), Random::seed());
+    let venue =
+        history::venue(plan(1).only(&[Program::Api, Program::Reporter]), rialto_harness::seed());
     crate::venue::await_trading(&venue, 1);
     let callers =
         [1, 3].map(|it| (it, venue.caller(&["--scope=read", &format!("--account={it}")]).unwrap()));

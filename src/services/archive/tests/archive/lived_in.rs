@@ -11,7 +11,7 @@ use rialto_day_archive::rows::{
 };
 use rialto_day_archive::{Cut, verify};
 use rialto_harness::history::{Facts, Fill, Order, live, new_exchange, same_rows};
-use rialto_harness::{Random, succeeds};
+use rialto_harness::succeeds;
 use serde_json::json;
 
 use crate::Archives as _;
@@ -22,7 +22,9 @@ use crate::rows_of;
 #[test]
 fn every_table_and_the_feed_agree_with_the_history() {
     let ((scratch, mut exchange), mut of_engine) = (new_exchange(), BTreeMap::new());
-    live(&mut exchange, Random::seed(), |it| _ = of_engine.insert(it.facts().day, it.balances()));
+    live(&mut exchange, rialto_harness::seed(), |it| {
+        _ = of_engine.insert(it.facts().day, it.balances())
+    });
     of_engine.insert(exchange.facts().day, exchange.balances());
     exchange.end_day();
     scratch.eod(Cut { group_rows: 200, file_groups: 100 }).unwrap();

@@ -7,7 +7,7 @@ use rialto_harness::history::{
     Exchange, Facts, Fill, Order, candles, live, new_exchange, same_rows,
 };
 use rialto_harness::postgresql::Server;
-use rialto_harness::{Random, Scratch, prints};
+use rialto_harness::{Scratch, prints};
 use rialto_reports::{Keeper, Location, Reports};
 use serde_json::{Value as Json, json};
 
@@ -45,7 +45,7 @@ fn every_report_agrees(database: &Location) {
         });
         assert_eq!(found, right);
     };
-    live(&mut exchange, Random::seed(), store);
+    live(&mut exchange, rialto_harness::seed(), store);
     exchange.end_day();
     store(&mut exchange);
     let (facts, help) = (exchange.facts(), prints(program().arg("--help")));

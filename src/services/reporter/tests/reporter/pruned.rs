@@ -8,7 +8,7 @@ use rialto_day_archive::Cut;
 use rialto_event_store::manifest::{CLOSING, Summary, sessions};
 use rialto_harness::history::{live, new_exchange};
 use rialto_harness::postgresql::Server;
-use rialto_harness::{Random, Scratch, exit_of, must_end, must_say};
+use rialto_harness::{Scratch, exit_of, must_end, must_say};
 use rialto_reports::{
     Filter, Keeper, Load, Location, Past, Question, Record, ReportError, Reporter, Reports,
     Supervision, due_days, export_day,
@@ -63,7 +63,7 @@ impl History {
 
     fn lived_in() -> Self {
         let (scratch, mut exchange) = new_exchange();
-        live(&mut exchange, Random::seed(), |_| ());
+        live(&mut exchange, rialto_harness::seed(), |_| ());
         exchange.end_day();
         Self::of(scratch)
     }

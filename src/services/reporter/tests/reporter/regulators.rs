@@ -8,7 +8,7 @@ use rialto::types::Date;
 use rialto::types::event::Event;
 use rialto_harness::history::{Facts, Order, live, new_exchange, open_day, same_rows};
 use rialto_harness::postgresql::Server;
-use rialto_harness::{Random, Scratch, exit_of, must_end, must_say};
+use rialto_harness::{Scratch, exit_of, must_end, must_say};
 use rialto_reports::{Location, export_day};
 use rusqlite::Connection;
 use serde_json::{Value as Json, json};
@@ -115,7 +115,7 @@ fn right_events(
 #[test]
 fn both_databases_give_the_same_export() {
     let ((scratch, mut exchange), server) = (new_exchange(), Server::start());
-    live(&mut exchange, Random::seed(), |_| ());
+    live(&mut exchange, rialto_harness::seed(), |_| ());
     let [in_file, on_server] = [scratch.sqlite(), server.database("regulators")].map(|database| {
         catch_up(&scratch, &database);
         ["2026-11-23", "2026-11-25"].map(|date| export(&scratch, &database, date.parse().unwrap()))
@@ -187,7 +187,7 @@ fn a_gap_in_the_events_of_an_order_stops_the_export_and_is_named() {
 #[test]
 fn a_gap_in_an_order_that_outlives_its_session_stops_the_export() {
     let (scratch, mut exchange) = new_exchange();
-    live(&mut exchange, Random::seed(), |_| ());
+    live(&mut exchange, rialto_harness::seed(), |_| ());
     let (database, facts) = (scratch.sqlite(), exchange.facts());
     catch_up(&scratch, &database);
     // A stop order that waits through a night, and an order that is reduced in a break.

@@ -2,7 +2,7 @@
 
 use rialto::types::command::{CommandHeader, Halt, IssueDefine, PortDefine, PortUp, Put};
 use rialto::types::{Epoch, FirmCode, Isin, Lei, Nanos, Phase, PortId, PortKind, Symbol};
-use rialto_harness::Random;
+use rialto_harness::Rng;
 use rialto_harness::commands::At;
 use rialto_harness::history::{ALFA, BETA, day_end, new_exchange};
 use rialto_reports::{Filter, Question, Reports, Supervision};
@@ -120,16 +120,16 @@ fn abuses_raise_an_alert_and_innocent_trading_none() {
 #[test]
 fn sums_that_follow_a_date_with_busts_give_the_reports_of_its_end() {
     let (scratch, mut exchange) = new_exchange();
-    let (database, mut random) = (scratch.sqlite(), Random(Random::seed()));
+    let (database, mut random) = (scratch.sqlite(), Rng::new(rialto_harness::seed()));
     exchange.activate(4);
     for day in 1..=3 {
         exchange.start_day();
         let (mut sums, mut amended) = (None, exchange.trades().len());
         for number in 1..=240 {
-            exchange.wait(random.next_u64() % 40);
-            let (port, quantity) = ([ALFA, BETA][random.below(2)], 1 + random.below(9));
-            let terms = format!("{quantity} ACME {}00", 980 + random.below(40));
-            if random.below(2) == 0 {
+            exchange.wait(random.next() % 40);
+            let (port, quantity) = ([ALFA, BETA][random.index(2)], 1 + random.index(9));
+            let terms = format!("{quantity} ACME {}00", 980 + random.index(40));
+            if random.index(2) == 0 {
                 exchange.buy(port, number, &terms);
             } else {
                 exchange.sell(port, number, &terms);

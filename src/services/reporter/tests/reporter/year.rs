@@ -45,11 +45,8 @@ fn a_year_reconciles_and_has_no_trade_outside_its_hours() {
     let market = Market::parse(Path::new("market.toml"), MARKET).unwrap();
     let (calendar, zone) = (market.calendar().unwrap(), &Zone::named("America/New_York").unwrap());
     let ((scratch, mut exchange), symbol) = (new_exchange(), Symbol::new("BOLT").unwrap());
-    let mut state = 51_u64;
-    let mut random = |below: u64| {
-        state = state.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1);
-        (state >> 33) % below
-    };
+    let mut numbers = rialto_harness::Rng::new(51);
+    let mut random = |below| numbers.below(below);
     exchange.activate(4);
     let header = CommandHeader::internal::<IssueDefine>(Nanos::ZERO);
     let (account, isin) = (AccountId(9), Isin::BLANK);

@@ -311,10 +311,10 @@ fn no_fault_leaves_a_fill_untold_or_enters_an_order_twice_or_after_its_rejection
     }
     let (mut claims, mut repeats) = (0, 0);
     for seed in (1..=200).map(Seed) {
-        let (mut venue, mut random) = (Venue::new(), seed.0.wrapping_mul(0x9e37_79b9_7f4a_7c15));
+        let mut venue = Venue::new();
+        let mut random = rialto_runtime::rng::Rng::new(seed.0);
         for _ in 0..1_000 {
-            random = random.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1);
-            venue.step((random ^ random >> 32).wrapping_mul(0xd6e8_feb8_6659_fd93) >> 16);
+            venue.step(random.next() >> 16);
         }
         venue.settle();
         venue.check();

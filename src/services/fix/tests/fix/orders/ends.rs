@@ -11,7 +11,7 @@ use rialto_event_store::Reader;
 use rialto_harness::history::Facts;
 use rialto_harness::websocket::{Socket, hear, subscribed};
 use rialto_harness::{
-    Broker as Ouch, Caller, Random, SMALL_MARKET, SOON, Venue, VenuePlan, credentials, eventually,
+    Broker as Ouch, Caller, Rng, SMALL_MARKET, SOON, Venue, VenuePlan, credentials, eventually,
     order, price, wait_for,
 };
 use serde_json::json;
@@ -99,12 +99,12 @@ impl Customer {
     }
 
     /// Enters a random order, and waits for its answer, which may be a refusal.
-    fn enter(&mut self, random: &mut Random) {
+    fn enter(&mut self, random: &mut Rng) {
         self.requests += 1;
-        let (id, buys) = (self.requests, random.below(2) == 0);
-        let (shares, at) = ([1, 7, 20][random.below(3)], PRICES[random.below(5)]);
-        let stop = (random.below(4) == 0).then(|| PRICES[random.below(5)]);
-        let (code, life) = [(0, "DAY"), (1, "GTC"), (1, "GTC"), (3, "IOC")][random.below(4)];
+        let (id, buys) = (self.requests, random.index(2) == 0);
+        let (shares, at) = ([1, 7, 20][random.index(3)], PRICES[random.index(5)]);
+        let stop = (random.index(4) == 0).then(|| PRICES[random.index(5)]);
+        let (code, life) = [(0, "DAY"), (1, "GTC"), (1, "GTC"), (3, "IOC")][random.index(4)];
         match &mut self.door {
             Door::Ouch(ouch, _) => {
                 let mut enter =
@@ -136,8 +136,8 @@ impl Customer {
     }
 
     /// Cancels a random order, and again if a gateway refuses at the moment of the close.
-    fn cancel(&mut self, random: &mut Random, facts: &Facts) {
-        let Some(&order) = self.open.iter().nth(random.below(self.open.len().max(1))) else {
+    fn cancel(&mut self, random: &mut Rng, facts: &Facts) {
+        let Some(&order) = self.open.iter().nth(random.index(self.open.len().max(1))) else {
             return;
         };
         eventually("the cancel is taken", || {
@@ -189,7 +189,7 @@ fn live(sessions: usize) {
     let ouch = || Door::Ouch(log_in(&venue, SessionId::BLANK, 1), BTreeMap::new());
     let mut all = [(ouch(), 2001), (Door::Fix(fix), 1001), (Door::Rest(caller, socket), 1002)]
         .map(|(door, account)| Customer { door, account, open: BTreeSet::new(), requests: 0 });
-    let (facts, random) = (&mut Facts::default(), &mut Random(Random::seed()));
+    let (facts, random) = (&mut Facts::default(), &mut Rng::new(rialto_harness::seed()));
     let log = &mut Reader::open(&venue.logs(1).join("events")).unwrap();
     for session in 0..sessions + 30 {
         // With some seeds a customer has no open order at any of the first splits.
@@ -199,9 +199,9 @@ fn live(sessions: usize) {
             break;
         }
         for step in 0..120 {
-            let customer = &mut all[random.below(3)];
+            let customer = &mut all[random.index(3)];
             customer.catch_up(facts, log);
-            match (step, session % 3, random.below(6)) {
+            match (step, session % 3, random.index(6)) {
                 (60, 1, _) => venue.operate(&["halt"]),
                 (70, 1, _) => venue.operate(&["resume", "--auction-ms", "1"]),
                 (.., 0) => customer.cancel(random, facts),

@@ -191,11 +191,9 @@ fn venue_for(name: &str) -> Venue {
     })
 }
 
-fn story(name: &'static str, mut seed: u64) -> Vec<String> {
-    let mut below = |bound: usize| {
-        seed = seed.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1);
-        usize::try_from(seed >> 33).unwrap() % bound
-    };
+fn story(name: &'static str, seed: u64) -> Vec<String> {
+    let mut random = rialto_harness::Rng::new(seed);
+    let mut below = |bound| random.index(bound);
     let venue = venue_for(name);
     let (mut way, mut seller) = (Way::open(&venue, name), venue.broker("BETA01"));
     let (mut told, mut orders) = (Vec::new(), Vec::<Entered>::new());
