@@ -34,6 +34,9 @@ pub(crate) enum BenchError {
     /// A snapshot cannot be stored.
     #[error(transparent)]
     Snapshot(#[from] SnapshotFileError),
+    /// The machine cannot be described.
+    #[error(transparent)]
+    Machine(#[from] procfs::ProcError),
     /// The result cannot be printed.
     #[error(transparent)]
     Output(#[from] OutputError),

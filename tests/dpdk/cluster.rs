@@ -293,15 +293,12 @@ mod long {
 
     impl Trace {
         fn of(node: &Node, name: &str) -> Self {
-            let threads = fs::read_dir(format!("/proc/{}/task", node.process_id())).unwrap();
-            let is_named = |thread: &PathBuf| {
-                fs::read_to_string(thread.join("comm")).is_ok_and(|comm| comm.trim() == name)
-            };
-            let threads = threads.map(|thread| thread.unwrap().path()).filter(is_named);
-            let [thread] = <[_; 1]>::try_from(threads.collect::<Vec<_>>()).unwrap();
+            let threads = rialto_harness::process::threads(node.process_id());
+            let named: Vec<_> = threads.filter(|thread| thread.name == name).collect();
+            let [thread] = <[_; 1]>::try_from(named).unwrap();
             let output = node.site.disk.join(format!("{name}.calls"));
             let mut command: Command = installed("strace", "strace");
-            command.arg("-o").arg(&output).arg("-p").arg(thread.file_name().unwrap());
+            command.arg("-o").arg(&output).arg("-p").arg(thread.id.to_string());
             let strace = Running::spawn(&mut command, &output.with_extension("log")).unwrap();
             eventually("strace is attached", || strace.log_text().contains("attached"));
             Self { strace, output }

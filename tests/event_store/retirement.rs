@@ -400,9 +400,7 @@ fn a_log_without_its_first_segments_is_repaired_from_an_older_copy_but_not_the_r
 
 /// How often the calling thread has slept.
 fn sleeps() -> u64 {
-    let status = fs::read_to_string("/proc/thread-self/status").unwrap();
-    let count = status.lines().find_map(|line| line.strip_prefix("voluntary_ctxt_switches:"));
-    count.unwrap().trim().parse().unwrap()
+    rialto_harness::process::own_thread().sleeps
 }
 
 /// A replica asks for the beginning in each duty cycle, and so do threads of the lowest priority.

@@ -11,7 +11,7 @@ use rialto::client::{Credentials, FeedItem, FeedOrder, FeedSocket, read_snapshot
 use rialto::config::Config;
 use rialto::types::SessionId;
 use rialto::wire::itch::Message;
-use rialto_harness::process::{children, read};
+use rialto_harness::process::{family, thread};
 use rialto_harness::{
     Broker, SOON, Scratch, eventually, fails, must_say, rialto, succeeds, wait_for,
 };
@@ -322,8 +322,8 @@ fn the_api_server_follows_a_file_of_keys_that_is_replaced_extended_or_removed() 
 
 /// Kills the API server among the descendants of a process.
 pub(crate) fn kill_api_server(process: u32) {
-    if read(process, "comm") == "rialto-api\n" {
-        return rialto_harness::signal(process, "KILL");
+    let is_server = |id: &u32| thread(*id, *id).is_some_and(|main| main.name == "rialto-api");
+    for server in family(process).into_iter().filter(is_server) {
+        rialto_harness::signal(server, "KILL");
     }
-    children(process).into_iter().for_each(kill_api_server);
 }

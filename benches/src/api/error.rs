@@ -13,5 +13,7 @@ pub(super) enum Error {
     #[error("WebSocket error: {0}")]
     WebSocket(#[from] Box<tungstenite::Error>),
     #[error(transparent)]
+    Machine(#[from] procfs::ProcError),
+    #[error(transparent)]
     Io(#[from] io::Error),
 }

@@ -117,7 +117,7 @@ fn figures(report: &Value) -> Figures {
 
 fn measure(args: &Args) -> Result<Report, Error> {
     raise_file_limit()?;
-    let load = fs::read_to_string("/proc/loadavg")?;
+    let load = crate::harness::host::load()?;
     let site = ApiVenue::start(args.durability)?;
     let seconds = args.options.at_most(args.seconds, 2);
     let mut counts: Vec<_> = args.clients.iter().map(|&n| args.options.at_most(n, 1_000)).collect();
@@ -150,7 +150,7 @@ fn measure(args: &Args) -> Result<Report, Error> {
     Ok(Report {
         seconds,
         cores: thread::available_parallelism().map_or(1, usize::from),
-        load: load.split(' ').next().unwrap_or_default().to_owned(),
+        load,
         reads,
         reads_floor,
         round_trips,

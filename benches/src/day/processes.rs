@@ -4,11 +4,14 @@
 //! A restart and the close last until the program is idle again.
 
 use std::collections::BTreeMap;
+use std::path::PathBuf;
 use std::thread;
 use std::time::{Duration, Instant};
 
 use rialto::counters::CounterReader;
-use rialto_harness::process::{companions, cpu_ns, field, is_running, of_threads, read};
+use rialto_harness::process::{
+    companions, cpu_ns, is_running, mapped_files, own_memory_kib, states, written_bytes,
+};
 use rialto_harness::{output, signal};
 
 use super::Failure;
@@ -52,14 +55,11 @@ pub(super) struct Processes {
     began: [Vec<Instant>; 2],
 }
 
-fn written_bytes(process: u32) -> u64 {
-    field(process, "io", "write_bytes:").unwrap_or(0)
-}
-
 /// The newest segment of a log that a process has mapped.
 fn newest_segment(process: u32, log: &str) -> Option<usize> {
-    let number = |line: &str| line.rsplit_once(log)?.1.strip_suffix(".seg")?.parse().ok();
-    read(process, "maps").lines().filter_map(number).max()
+    let number =
+        |file: PathBuf| file.to_str()?.rsplit_once(log)?.1.strip_suffix(".seg")?.parse().ok();
+    mapped_files(process).filter_map(number).max()
 }
 
 /// Waits until these processes are idle, and calls `sample` meanwhile. Returns how long each was
@@ -75,8 +75,8 @@ fn settle(
         sample()?;
         for (id, used, waited, busy) in seen.iter_mut().filter(|it| it.3.elapsed() < QUIET) {
             // For a core or a disk; once may be chance.
-            let states = of_threads(*id, "stat");
-            let (now, waits) = (cpu_ns(*id), states.contains(") D ") || states.contains(") R "));
+            let waits = states(*id).any(|state| matches!(state, 'D' | 'R'));
+            let now = cpu_ns(*id);
             if now >= *used + BUSY_NS || (waits && *waited) {
                 *busy = Instant::now();
             }
@@ -116,8 +116,7 @@ impl Processes {
         }
         let percent = usize::try_from(percent)?;
         for (name, Process { id, lag, measured }) in &mut self.all {
-            let kib =
-                field(*id, "status", "RssAnon:").ok_or_else(|| format!("{name} has ended"))?;
+            let kib = own_memory_kib(*id).ok_or_else(|| format!("{name} has ended"))?;
             measured.memory_kib.resize(percent + 1, kib);
             measured.memory_kib[percent] = kib.max(measured.memory_kib[percent]);
             let log = usize::from(name != "shadow");

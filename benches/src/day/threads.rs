@@ -3,7 +3,6 @@
 use std::collections::BTreeMap;
 
 use rialto_harness::process;
-use rialto_runtime::sys::scheduling::threads_of;
 use serde::Serialize;
 
 /// Threads with less than this part of the fullest one's time are left out.
@@ -25,10 +24,8 @@ impl Threads {
     pub(super) fn of(node: u32) -> Self {
         let mut all = BTreeMap::new();
         for (program, id) in process::companions(node).into_iter().chain([("node".into(), node)]) {
-            for thread in threads_of(id) {
-                let task = format!("{id}/task/{thread}");
-                let name = format!("{program}: {}", process::read(&task, "comm").trim());
-                all.insert((name, thread), process::field(&task, "schedstat", "").unwrap_or(0));
+            for thread in process::threads(id) {
+                all.insert((format!("{program}: {}", thread.name), thread.id), thread.cpu_ns);
             }
         }
         Self(all)

@@ -70,7 +70,8 @@ fn order(number: u64, epochs: &[Epoch]) -> NewOrder {
 
 /// The memory that the system has given to this process, in bytes.
 fn resident_bytes() -> Result<u64, BenchError> {
-    rialto_harness::process::memory("self").map_err(BenchError::file("/proc/self/status"))
+    rialto_harness::process::memory(std::process::id())
+        .map_err(BenchError::file("/proc/self/status"))
 }
 
 #[cfg(test)]

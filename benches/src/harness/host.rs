@@ -6,6 +6,7 @@ use std::fs;
 use std::thread;
 use std::time::{Duration, Instant};
 
+use procfs::{CpuInfo, Current as _, LoadAverage, Meminfo, ProcError};
 use rialto::agent::pin;
 use rialto::cli::bench::BUILD;
 use serde::Serialize;
@@ -67,23 +68,24 @@ const GAP_MAX_US: u64 = 1_000;
 impl Host {
     /// Reads the properties of the machine, and measures the jitter of `cores` and the floors.
     pub(crate) fn probe(cores: &[usize]) -> Result<Self, BenchError> {
-        let text = |path| fs::read_to_string(path).unwrap_or_default();
-        let cpus = text("/proc/cpuinfo");
-        let memory = field(&text("/proc/meminfo"), "MemTotal");
-        let memory_kib = memory.split(' ').next().and_then(|kib| kib.parse::<u64>().ok());
+        let cpus = CpuInfo::current()?;
+        let isolated = fs::read_to_string("/sys/devices/system/cpu/isolated").unwrap_or_default();
         let jitter: Vec<_> = cores.iter().map(|&core| jitter(core)).collect::<Result<_, _>>()?;
         let mut host = Self {
             fingerprint: String::new(),
-            cpu: field(&cpus, "model name"),
+            cpu: cpus.model_name(0).unwrap_or_default().to_owned(),
             cores: thread::available_parallelism().map_or(1, usize::from),
-            hypervisor: field(&cpus, "flags").split(' ').any(|flag| flag == "hypervisor"),
-            isolated_cores: text("/sys/devices/system/cpu/isolated").trim().to_owned(),
-            memory_mib: memory_kib.unwrap_or(0) >> 10,
-            kernel: text("/proc/sys/kernel/osrelease").trim().to_owned(),
-            dpdk: dpdk_version(),
+            hypervisor: cpus.flags(0).is_some_and(|flags| flags.contains(&"hypervisor")),
+            isolated_cores: isolated.trim().to_owned(),
+            memory_mib: Meminfo::current()?.mem_total >> 20,
+            kernel: kernel_release(),
+            dpdk: cfg_select! {
+                feature = "dpdk" => Some(rialto::sys::dpdk::version()),
+                _ => None,
+            },
             rialto: BUILD,
             build: rialto_console::version::build_kind(),
-            load: text("/proc/loadavg").split(' ').next().unwrap_or_default().to_owned(),
+            load: load()?,
             stamps: "software",
             noisy: jitter.iter().any(Jitter::is_noisy),
             jitter,
@@ -140,15 +142,13 @@ impl Jitter {
     }
 }
 
-#[cfg(feature = "dpdk")]
-#[expect(clippy::unnecessary_wraps, reason = "a build without DPDK returns `None`")]
-fn dpdk_version() -> Option<String> {
-    Some(rialto::sys::dpdk::version())
+/// The load average of the last minute.
+pub(crate) fn load() -> Result<String, ProcError> {
+    Ok(format!("{:.2}", LoadAverage::current()?.one))
 }
 
-#[cfg(not(feature = "dpdk"))]
-fn dpdk_version() -> Option<String> {
-    None
+fn kernel_release() -> String {
+    fs::read_to_string("/proc/sys/kernel/osrelease").unwrap_or_default().trim().to_owned()
 }
 
 /// The hash FNV-1a, which is the same in every version of this program.
@@ -156,13 +156,6 @@ fn fingerprint(bytes: &[u8]) -> u64 {
     bytes.iter().fold(0xCBF2_9CE4_8422_2325, |hash, &byte| {
         (hash ^ u64::from(byte)).wrapping_mul(0x0100_0000_01B3)
     })
-}
-
-/// The first value of `name` in a file of `name : value` lines.
-fn field(text: &str, name: &str) -> String {
-    let mut lines = text.lines().filter_map(|line| line.split_once(':'));
-    let found = lines.find(|(key, _)| key.trim() == name);
-    found.map_or_else(String::new, |(_, value)| value.trim().to_owned())
 }
 
 /// Measures the jitter of `core` by reading the clock repeatedly.
@@ -198,14 +191,6 @@ fn jitter(core: usize) -> Result<Jitter, BenchError> {
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn a_field_is_found_by_its_whole_name() {
-        let text = "processor\t: 0\nmodel name\t: Fast: very\nmodel\t\t: 17\n";
-        assert_eq!(field(text, "model name"), "Fast: very");
-        assert_eq!(field(text, "model"), "17");
-        assert_eq!(field(text, "cache"), "");
-    }
 
     #[test]
     fn fingerprints_are_those_that_fnv_publishes() {

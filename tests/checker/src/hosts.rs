@@ -11,6 +11,7 @@ use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 use std::sync::atomic::{AtomicBool, Ordering};
 
+use rialto_harness::process::{command_line, family};
 use rialto_runtime::counters::CounterReader;
 use rialto_runtime::sys::log_memory::remove_with_hot_segments;
 use rialto_runtime::sys::log_positions::HOT_LINK;
@@ -408,25 +409,13 @@ impl Hosts {
 
     /// The node's process and all below it.
     pub(crate) fn processes(&self, host: u32) -> Vec<u32> {
-        let mut found = self.node(host);
-        let mut at = 0;
-        while let Some(parent) = found.get(at) {
-            let threads = fs::read_dir(format!("/proc/{parent}/task")).into_iter().flatten();
-            for thread in threads.flatten() {
-                let children = fs::read_to_string(thread.path().join("children"));
-                let children = children.unwrap_or_default();
-                found.extend(children.split_whitespace().filter_map(|id| id.parse::<u32>().ok()));
-            }
-            at += 1;
-        }
-        found
+        self.node(host).into_iter().flat_map(family).collect()
     }
 
     /// The process of a companion, by the end of its program's name or by its subcommand.
     pub(crate) fn companion(&self, host: u32, name: &str) -> Option<u32> {
         self.processes(host).into_iter().skip(1).find(|id| {
-            let line = fs::read_to_string(format!("/proc/{id}/cmdline")).unwrap_or_default();
-            line.split('\0').take(2).any(|word| word.rsplit('-').next() == Some(name))
+            command_line(*id).iter().take(2).any(|word| word.rsplit('-').next() == Some(name))
         })
     }
 

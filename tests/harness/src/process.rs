@@ -1,73 +1,156 @@
-//! Reads `/proc`. A process is named by its id, `self` or `thread-self`. The files of one that has
-//! ended read as empty.
+//! The kernel's account of processes. One that has ended has no threads, children or figures.
 
 use std::collections::BTreeMap;
-use std::fmt::Display;
-use std::{fs, io};
+use std::io;
+use std::path::PathBuf;
 
-/// The unit of times in `stat`.
-const TICK_NS: u64 = 10_000_000;
+use procfs::process::{MMapPath, Process, Stat, Status, Task};
+use rialto_protocol::types::Nanos;
 
-/// A file of a process.
-pub fn read(process: impl Display, file: &str) -> String {
-    fs::read_to_string(format!("/proc/{process}/{file}")).unwrap_or_default()
+/// A thread of a process.
+#[derive(Clone, Debug)]
+pub struct Thread {
+    pub id: u32,
+    pub name: String,
+    /// As in proc(5): `R` runs, `D` waits for a disk, `T` is stopped, and `Z` has ended.
+    pub state: char,
+    pub cpu_ns: u64,
+    /// Minor and major ones.
+    pub page_faults: u64,
+    /// Voluntary context switches.
+    pub sleeps: u64,
+    /// Involuntary context switches.
+    pub preemptions: u64,
 }
 
-/// A file of each thread, one after the other.
-pub fn of_threads(process: impl Display, file: &str) -> String {
-    let threads = fs::read_dir(format!("/proc/{process}/task")).into_iter().flatten();
-    threads.flat_map(|thread| fs::read_to_string(thread?.path().join(file))).collect()
+impl Thread {
+    fn read(task: &Task) -> Option<Self> {
+        let stat = task.stat().ok()?;
+        let status = task.status().ok()?;
+        Some(Self {
+            id: task.tid.cast_unsigned(),
+            name: stat.comm,
+            state: stat.state,
+            cpu_ns: task.schedstat().map_or(0, |times| times.sum_exec_runtime),
+            page_faults: stat.minflt + stat.majflt,
+            sleeps: status.voluntary_ctxt_switches?,
+            preemptions: status.nonvoluntary_ctxt_switches?,
+        })
+    }
 }
 
-/// The number after `name` in a file such as `status` or `io`.
-pub fn field(process: impl Display, file: &str, name: &str) -> Option<u64> {
-    let text = read(process, file);
-    text.lines().find_map(|line| line.strip_prefix(name)?.split_whitespace().next()?.parse().ok())
+fn open(process: u32) -> Option<Process> {
+    Process::new(process.cast_signed()).ok()
 }
 
-/// The sum of some fields of `stat`, numbered as in proc(5).
-pub fn stat(process: impl Display, fields: &[usize]) -> u64 {
-    let text = read(process, "stat");
-    // The second field is the name, which may have spaces.
-    let words = text.rsplit(')').next().unwrap_or_default().split_whitespace();
-    fields.iter().filter_map(|field| words.clone().nth(field - 3)?.parse::<u64>().ok()).sum()
+fn tasks(process: u32) -> impl Iterator<Item = Task> {
+    open(process).and_then(|process| process.tasks().ok()).into_iter().flatten().flatten()
 }
 
-/// User and system time, in steps of 10 ms.
+pub fn threads(process: u32) -> impl Iterator<Item = Thread> {
+    tasks(process).filter_map(|task| Thread::read(&task))
+}
+
+pub fn thread(process: u32, id: u32) -> Option<Thread> {
+    Thread::read(&open(process)?.task_from_tid(id.cast_signed()).ok()?)
+}
+
+pub fn thread_named(process: u32, name: &str) -> Option<Thread> {
+    threads(process).find(|thread| thread.name == name)
+}
+
+/// The calling thread.
+pub fn own_thread() -> Thread {
+    let id = rialto_runtime::sys::scheduling::thread_id();
+    thread(std::process::id(), id).expect("/proc belongs to this namespace of processes")
+}
+
+pub fn stat(process: u32) -> Option<Stat> {
+    open(process)?.stat().ok()
+}
+
+pub fn status(process: u32) -> Option<Status> {
+    open(process)?.status().ok()
+}
+
+pub fn command_line(process: u32) -> Vec<String> {
+    open(process).and_then(|process| process.cmdline().ok()).unwrap_or_default()
+}
+
+/// The CPU time of all threads, also of those that have ended, in steps of a clock tick.
 pub fn cpu_ns(process: u32) -> u64 {
-    TICK_NS * stat(process, &[14, 15])
+    let ticks = stat(process).map_or(0, |stat| stat.utime + stat.stime);
+    ticks * (Nanos::SECOND.0 / procfs::ticks_per_second())
+}
+
+/// The exact CPU time of the threads that still run.
+pub fn threads_cpu_ns(process: u32) -> u64 {
+    tasks(process).flat_map(|task| task.schedstat()).map(|times| times.sum_exec_runtime).sum()
 }
 
 /// Resident memory, in bytes.
-pub fn memory(process: impl Display) -> io::Result<u64> {
-    let kib = field(process, "status", "VmRSS:");
+pub fn memory(process: u32) -> io::Result<u64> {
+    let kib = status(process).and_then(|status| status.vmrss);
     kib.map(|kib| kib * 1_024).ok_or_else(|| io::Error::other("the program has ended"))
 }
 
+/// Resident memory without mapped files.
+pub fn own_memory_kib(process: u32) -> Option<u64> {
+    status(process)?.rssanon
+}
+
+/// The bytes that it has sent to disks.
+pub fn written_bytes(process: u32) -> u64 {
+    open(process).and_then(|process| process.io().ok()).map_or(0, |io| io.write_bytes)
+}
+
+pub fn open_files(process: u32) -> usize {
+    open(process).and_then(|process| process.fd_count().ok()).unwrap_or(0)
+}
+
+pub fn mapped_files(process: u32) -> impl Iterator<Item = PathBuf> {
+    let maps = open(process).and_then(|process| process.maps().ok());
+    maps.into_iter().flatten().filter_map(|map| match map.pathname {
+        MMapPath::Path(path) => Some(path),
+        _ => None,
+    })
+}
+
+/// The states of its threads; see [`Thread::state`].
+pub fn states(process: u32) -> impl Iterator<Item = char> {
+    tasks(process).flat_map(|task| task.stat()).map(|stat| stat.state)
+}
+
 /// Whether the process has a thread that is no zombie.
-pub fn is_running(process: impl Display) -> bool {
-    of_threads(process, "stat").lines().any(|stat| !stat.contains(") Z "))
+pub fn is_running(process: u32) -> bool {
+    states(process).any(|state| state != 'Z')
 }
 
 /// Sends SIGSTOP, and waits until every thread has stopped: `kill` returns before that.
 pub fn suspend(process: u32) {
     crate::signal(process, "STOP");
-    crate::eventually("every thread stops", || {
-        of_threads(process, "stat").lines().all(|stat| stat.contains(") T "))
-    });
+    crate::eventually("every thread stops", || states(process).all(|state| state == 'T'));
 }
 
 pub fn children(process: u32) -> Vec<u32> {
-    of_threads(process, "children").split_whitespace().flat_map(str::parse).collect()
+    tasks(process).flat_map(|task| task.children()).flatten().collect()
+}
+
+/// The process, followed by all below it.
+pub fn family(process: u32) -> Vec<u32> {
+    let below = children(process).into_iter().flat_map(family);
+    [process].into_iter().chain(below).collect()
 }
 
 /// The companions of a venue's node by their names, and its engine `shadow`.
 pub fn companions(node: u32) -> BTreeMap<String, u32> {
     let named = |id| {
-        let line = read(id, "cmdline");
-        let companion = line.rsplit_once("/companions/").and_then(|it| it.1.split('/').next());
-        let name = companion.filter(|_| !line.contains("\0confined\0"));
-        Some((name.or(line.contains("\0replay\0").then_some("shadow"))?.to_owned(), id))
+        let words = command_line(id);
+        let has = |wanted: &str| words.iter().any(|word| word == wanted);
+        let directory = words.iter().rev().find_map(|word| word.rsplit_once("/companions/"));
+        let companion = directory.and_then(|(_, rest)| rest.split('/').next());
+        let name = companion.filter(|_| !has("confined"));
+        Some((name.or(has("replay").then_some("shadow"))?.to_owned(), id))
     };
     children(node).into_iter().filter_map(named).collect()
 }

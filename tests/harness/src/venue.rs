@@ -60,7 +60,8 @@ impl Drop for Venue {
         let all: Vec<_> = running.flat_map(|node| [vec![node], children(node)].concat()).collect();
         let ids = all.iter().map(u32::to_string);
         let _ended = Command::new("sh").args(["-c", "kill -KILL \"$@\"", "-"]).args(ids).output();
-        let _stuck = poll("the companions end", || (!all.iter().any(is_running)).then_some(()));
+        let _stuck =
+            poll("the companions end", || (!all.iter().copied().any(is_running)).then_some(()));
     }
 }
 
@@ -280,7 +281,7 @@ impl Venue {
     pub fn kill(&mut self, host: u32) {
         let companions = children(self.id(host));
         drop(self.nodes.remove(&host).expect("the host is running"));
-        eventually("the companions end", || !companions.iter().any(is_running));
+        eventually("the companions end", || !companions.iter().copied().any(is_running));
     }
 
     /// Stops the node of a host in order.

@@ -27,14 +27,16 @@ fn a_node_starts_its_companions_again_and_trades_without_them() {
     let mut node = Node::start_at(site);
     let starts = || {
         let said = fs::read_to_string(&said).unwrap_or_default();
-        let line = |line: &str| line.split_once(' ').map(|(pid, words)| (pid.into(), words.into()));
-        said.lines().filter_map(line).collect::<Vec<(String, String)>>()
+        let line = |line: &str| {
+            line.split_once(' ').map(|(pid, words)| (pid.parse().unwrap(), words.into()))
+        };
+        said.lines().filter_map(line).collect::<Vec<(u32, String)>>()
     };
     eventually("the reporter starts", || starts().len() == 1);
     let (pid, words) = starts().remove(0);
     assert_eq!(words, format!("run --logs {logs} --reconcile /srv/report.db"));
-    assert_eq!(stat(&pid, &[19]), 19, "its nice value");
-    signal(pid.parse().unwrap(), "KILL");
+    assert_eq!(stat(pid).unwrap().nice, 19);
+    signal(pid, "KILL");
     eventually("the reporter starts again", || starts().len() == 2);
     eventually("the log names the missing program", || {
         let log = node.site.log_text();
@@ -47,12 +49,12 @@ fn a_node_starts_its_companions_again_and_trades_without_them() {
     assert!(alfa.hears().starts_with("accepted"));
 
     let (pid, _) = starts().remove(1);
-    assert!(is_running(&pid));
+    assert!(is_running(pid));
     node.stop_in_order();
-    assert!(!is_running(&pid), "the reporter ends with its node");
+    assert!(!is_running(pid), "the reporter ends with its node");
     node.start_again();
     eventually("the reporter starts with the node", || starts().len() == 3);
     let (pid, _) = starts().remove(2);
     node.kill9();
-    eventually("the reporter ends with a killed node", || !is_running(&pid));
+    eventually("the reporter ends with a killed node", || !is_running(pid));
 }

@@ -99,11 +99,11 @@ fn trade_until(node: &Node, what: &str, times: usize, (alfa, beta): (&mut Broker
 }
 
 /// The process id of the shadow engine that was started last.
-fn shadow_pid(site: &Site) -> String {
+fn shadow_pid(site: &Site) -> u32 {
     site.await_log("started the shadow engine");
     let log = site.log_text();
     let (_, rest) = log.rsplit_once("started the shadow engine pid=").expect("a shadow engine");
-    rest.lines().next().unwrap().trim().to_owned()
+    rest.lines().next().unwrap().trim().parse().unwrap()
 }
 
 /// The snapshots of a node, the newest first.
@@ -136,7 +136,7 @@ fn a_killed_node_starts_from_the_snapshot_of_its_shadow_engine() {
     await_snapshot(&node.site, first);
     let shadow = shadow_pid(&node.site);
     node.kill9();
-    eventually("the shadow engine ends with its node", || !is_running(&shadow));
+    eventually("the shadow engine ends with its node", || !is_running(shadow));
 
     node.start_again();
     node.site.await_log("begins with a snapshot");
@@ -146,7 +146,7 @@ fn a_killed_node_starts_from_the_snapshot_of_its_shadow_engine() {
     node.site.await_log_times("started the shadow engine", 2);
     let shadow = shadow_pid(&node.site);
     let books = node.stop_in_order();
-    assert!(!is_running(&shadow));
+    assert!(!is_running(shadow));
     assert!(books.contains("GLOBX"), "{books}");
     assert_eq!(Replay::equal_to_event_log(&node.site).books(), books);
 
@@ -205,7 +205,7 @@ fn a_shadow_engine_killed_while_writing_leaves_no_invalid_snapshot_and_is_restar
     assert_eq!(&beginning, b"RLSNAPS1");
     let kept = newest(&node.site).unwrap();
     let shadow = shadow_pid(&node.site);
-    signal(shadow.parse().unwrap(), "KILL");
+    signal(shadow, "KILL");
     eventually("the shadow engine is restarted", || shadow_pid(&node.site) != shadow);
     node.site.await_log("the shadow engine is started again");
 
@@ -224,10 +224,10 @@ fn a_stopped_shadow_engine_delays_no_order_and_continues_later() {
     let mut beta = Broker::greeted(&node, "BETA01");
     await_snapshot(&node.site, 0);
     let shadow = shadow_pid(&node.site);
-    signal(shadow.parse().unwrap(), "STOP");
+    signal(shadow, "STOP");
     trade(&mut alfa, &mut beta, 200);
     let last = newest(&node.site).map_or(0, |path| sequence_of(&path));
-    signal(shadow.parse().unwrap(), "CONT");
+    signal(shadow, "CONT");
     // A snapshot that includes the trades made meanwhile.
     await_snapshot(&node.site, last.max(300));
     assert_eq!(shadow_pid(&node.site), shadow);

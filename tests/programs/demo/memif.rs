@@ -7,7 +7,7 @@ use std::path::Path;
 use std::process::Command;
 
 use rialto::sys::scheduling::{CoreSet, thread_id, threads_of};
-use rialto_harness::process::{children, is_running, read};
+use rialto_harness::process::{children, command_line, is_running, thread_named};
 use rialto_harness::{Scratch, eventually, must_say, signal, succeeds};
 use serde_json::Value;
 
@@ -22,10 +22,9 @@ fn the_order_thread_and_the_brokers_spin_on_cores_of_their_own_and_a_second_demo
     let spinning = first.await_line("spins on core");
     first.await_line("in the node p50");
     let cores_of = |thread| CoreSet::of(thread).unwrap().cores().collect::<Vec<_>>();
-    let node = process_with(&first, "\0run\0");
-    let is_order_thread = |id: &u32| read(node, &format!("task/{id}/comm")) == "composite\n";
-    let order_thread = cores_of(threads_of(node).find(is_order_thread).unwrap());
-    let brokers = cores_of(process_with(&first, "\0demo-clients\0"));
+    let node = process_with(&first, "run");
+    let order_thread = cores_of(thread_named(node, "composite").unwrap().id);
+    let brokers = cores_of(process_with(&first, "demo-clients"));
     let (&[node_core], &[brokers_core]) = (&order_thread[..], &brokers[..]) else {
         panic!("the order thread has the cores {order_thread:?}, the brokers {brokers:?}");
     };
@@ -89,7 +88,7 @@ fn a_guest_trades_from_another_terminal_until_the_end_and_the_books_are_equal() 
     assert!(output.status.success() && said.contains("executed"), "{way}\n{output:?}");
 
     let bid = way.replace("buy 100 GLAS market", "buy 100 GLAS 1.00");
-    let node = process_with(&demo, "\0run\0");
+    let node = process_with(&demo, "run");
     let result = std::thread::scope(|scope| {
         scope.spawn(|| {
             while is_running(node) {
@@ -105,9 +104,9 @@ fn a_guest_trades_from_another_terminal_until_the_end_and_the_books_are_equal() 
 fn the_page_has_the_device_and_both_times_and_no_advice_on_tuning() {
     let mut demo = start(&[]);
     demo.await_line("in your browser");
-    let server = read(process_with(&demo, "\0serve\0"), "cmdline");
-    assert!(!server.contains("--host-checks"), "{server}");
-    let notice = server.split('\0').skip_while(|word| *word != "--notice").nth(1).unwrap();
+    let server = command_line(process_with(&demo, "serve"));
+    assert!(!server.iter().any(|word| word.contains("--host-checks")), "{server:?}");
+    let notice = server.iter().skip_while(|word| *word != "--notice").nth(1).unwrap();
     eventually("the page's notice has the times", || {
         let notice = fs::read_to_string(notice).unwrap_or_default();
         let parts = ["round trip", "in the node", "net_memif", "no network card and no wire"];
@@ -179,10 +178,10 @@ fn result(demo: &mut Command) -> Value {
     serde_json::from_str(rialto_harness::prints(demo).lines().last().unwrap()).unwrap()
 }
 
-/// The process of a demo that has these words in its command line.
-fn process_with(demo: &Demo, words: &str) -> u32 {
+/// The process of a demo that has this word in its command line.
+fn process_with(demo: &Demo, word: &str) -> u32 {
     let all = descendants(demo.started.process.id());
-    all.into_iter().find(|id| read(id, "cmdline").contains(words)).unwrap()
+    all.into_iter().find(|id| command_line(*id).iter().any(|it| it == word)).unwrap()
 }
 
 /// Each process comes before its children.

@@ -110,10 +110,8 @@ pub(super) fn measure(count: u32, seconds: u32, durability: Durability) -> Resul
 /// Milliseconds by the name of the thread, and for all together with those that have ended.
 fn cpu_ms(server: u32) -> BTreeMap<String, u64> {
     let mut used = BTreeMap::from([("all".to_owned(), process::cpu_ns(server) / 1_000_000)]);
-    for thread in threads_of(server).map(|thread| format!("{server}/task/{thread}")) {
-        let nanos = process::field(&thread, "schedstat", "").unwrap_or(0);
-        *used.entry(process::read(&thread, "comm").trim().to_owned()).or_default() +=
-            nanos / 1_000_000;
+    for thread in process::threads(server) {
+        *used.entry(thread.name).or_default() += thread.cpu_ns / 1_000_000;
     }
     used
 }
@@ -141,7 +139,7 @@ impl Crowd {
                 || served(&lock(seen)) < *count && began.elapsed() < PHASE_MAX
             {
                 customers::trade(trader, seen);
-                match process::field(api, "status", "RssAnon:") {
+                match process::own_memory_kib(api) {
                     Some(kib) => memory_kib = kib.max(memory_kib),
                     None => api = process::companions(node).remove("api").unwrap_or(api),
                 }

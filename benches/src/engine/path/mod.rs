@@ -162,10 +162,8 @@ fn check(answer: &[u8]) -> Result<(), BenchError> {
 impl Kernel {
     /// The counts of the calling thread.
     fn so_far() -> Self {
-        let switches = process::field("thread-self", "status", "nonvoluntary_ctxt_switches:");
-        // Minor and major faults.
-        let page_faults = process::stat("thread-self", &[10, 12]);
-        Self { page_faults, preemptions: switches.unwrap_or(0) }
+        let process::Thread { page_faults, preemptions, .. } = process::own_thread();
+        Self { page_faults, preemptions }
     }
 }
 

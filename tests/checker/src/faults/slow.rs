@@ -35,9 +35,7 @@ const SLOW_LINE: &str = "tbf rate 64kbit burst 10k limit 10k";
 const SLOW_LINE_MS: Time = 20_000;
 
 fn cpu_time(process: u32) -> Duration {
-    let threads = fs::read_dir(format!("/proc/{process}/task")).into_iter().flatten().flatten();
-    let stats = threads.flat_map(|thread| fs::read_to_string(thread.path().join("schedstat")));
-    Duration::from_nanos(stats.filter_map(|it| it.split(' ').next()?.parse::<u64>().ok()).sum())
+    Duration::from_nanos(rialto_harness::process::threads_cpu_ns(process))
 }
 
 /// Limits a process to its part of a core, until `end` closes. Returns its actual share.

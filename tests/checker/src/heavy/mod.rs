@@ -202,11 +202,13 @@ fn refusals(records: &Records, since: Time) -> [Option<String>; 2] {
 /// On a real host the order thread has a core of its own, and takes none from the log's readers in
 /// FIX and API. Here they all get priority instead.
 fn prefer_order_threads(hosts: &Hosts) -> Result<(), Failure> {
-    let name = |thread: &u32| fs::read_to_string(format!("/proc/{thread}/comm"));
-    let threads = HOSTS.into_iter().flat_map(|host| hosts.processes(host)).flat_map(threads_of);
-    let mut threads = threads
-        .filter(|it| name(it).is_ok_and(|name| matches!(name.trim(), "composite" | "follower")));
-    threads.try_for_each(|thread| tool(&format!("renice -n -10 -p {thread}"), &[]))
+    let processes = HOSTS.into_iter().flat_map(|host| hosts.processes(host));
+    for thread in processes.flat_map(rialto_harness::process::threads) {
+        if matches!(thread.name.as_str(), "composite" | "follower") {
+            tool(&format!("renice -n -10 -p {}", thread.id), &[])?;
+        }
+    }
+    Ok(())
 }
 
 /// Takes the logs out of the page cache, as a day that is larger than memory does.

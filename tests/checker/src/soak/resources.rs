@@ -5,6 +5,8 @@ use std::collections::BTreeMap;
 use std::fs;
 use std::path::Path;
 
+use rialto_harness::process::{open_files, own_memory_kib};
+
 /// From the first half of its life to the second, a process may grow by a quarter plus this much.
 const MEMORY_KIB_SPARE: u64 = 24 * 1024;
 const FILES_SPARE: u64 = 16;
@@ -71,11 +73,7 @@ impl Watch {
 
 impl Taken {
     fn now(pid: u32) -> Option<Self> {
-        let status = fs::read_to_string(format!("/proc/{pid}/status")).ok()?;
-        let anonymous = status.lines().find_map(|line| line.strip_prefix("RssAnon:"))?;
-        let memory_kib = anonymous.split_whitespace().next()?.parse().ok()?;
-        let files = fs::read_dir(format!("/proc/{pid}/fd")).map_or(0, |files| files.count() as u64);
-        Some(Self { memory_kib, files })
+        Some(Self { memory_kib: own_memory_kib(pid)?, files: open_files(pid) as u64 })
     }
 }
 

@@ -68,7 +68,7 @@ fn books_are_built_at_the_first_request_for_them() {
     other.bids(30, "ACME", "24.00");
     dealer.enter(&buy("bid", 100, "24.00"));
     let gateway = venue.companion(1, Program::Fix);
-    let has_books = || process::of_threads(gateway, "comm").contains("books");
+    let has_books = || process::threads(gateway).any(|thread| thread.name.contains("books"));
     assert!(!has_books());
     dealer.send("V 262=once 263=0 264=1 267=1 269=0 146=1 55=ACME");
     assert_eq!(dealer.receive().all([35, 270, 271]), ["W", "24.00", "130"]);
