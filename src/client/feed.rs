@@ -282,6 +282,8 @@ impl FeedSocket {
 
 #[cfg(test)]
 mod tests {
+    use std::assert_matches;
+
     use rialto_protocol::wire::mold::{PacketBuilder, end_of_session, heartbeat};
 
     use super::*;
@@ -419,7 +421,7 @@ mod tests {
     fn a_unicast_address_is_refused() {
         let address = SocketAddrV4::new(Ipv4Addr::LOCALHOST, 45_872);
         let error = FeedSocket::join(address, Ipv4Addr::LOCALHOST).unwrap_err();
-        assert!(matches!(error, ClientError::NotMulticast(Ipv4Addr::LOCALHOST)));
+        assert_matches!(error, ClientError::NotMulticast(Ipv4Addr::LOCALHOST));
     }
 
     #[test]

@@ -371,6 +371,7 @@ fn parse(bytes: &[u8]) -> Result<Option<(Packet<'_>, usize)>, ClientError> {
 
 #[cfg(test)]
 mod tests {
+    use std::assert_matches;
     use std::net::TcpListener;
     use std::thread;
 
@@ -425,7 +426,7 @@ mod tests {
         assert_eq!(&sent, b"\0\x04Uone\0\x04Utwo");
 
         drop(exchange);
-        assert!(matches!(client.receive(SOON), Err(ClientError::Closed)));
+        assert_matches!(client.receive(SOON), Err(ClientError::Closed));
     }
 
     #[test]
@@ -450,6 +451,6 @@ mod tests {
     fn an_invalid_packet_is_an_error() {
         let (mut client, mut exchange) = pair();
         exchange.write_all(b"\0\x01?").unwrap();
-        assert!(matches!(client.receive(SOON), Err(ClientError::Soup(_))));
+        assert_matches!(client.receive(SOON), Err(ClientError::Soup(_)));
     }
 }

@@ -461,6 +461,7 @@ impl AsFd for UfoClient {
 
 #[cfg(test)]
 mod tests {
+    use std::assert_matches;
     use std::net::UdpSocket;
 
     use rialto_protocol::wire::ufo::{PacketBuilder, end_of_session, heartbeat, login_rejected};
@@ -614,7 +615,7 @@ mod tests {
     fn a_login_rejected_packet_closes_the_session() {
         let (mut client, exchange) = pair(0, 5);
         exchange.says(&login_rejected(LoginReject::SessionNotAvailable));
-        assert!(matches!(client.receive(SOON), Err(ClientError::Closed)));
+        assert_matches!(client.receive(SOON), Err(ClientError::Closed));
     }
 
     /// Receives until the client has noticed that its leader is lost.
@@ -651,7 +652,7 @@ mod tests {
         assert_eq!(client.login.session, day());
         let next_day = SessionId::new("2611230001").unwrap();
         exchange.says(&LoginAccepted { session: next_day, sequence: 9 }.emit());
-        assert!(matches!(client.receive(SOON), Err(ClientError::Closed)));
+        assert_matches!(client.receive(SOON), Err(ClientError::Closed));
     }
 
     #[test]
@@ -659,13 +660,13 @@ mod tests {
         let (mut logged_off, exchange) = pair(0, 5);
         logged_off.logoff().unwrap();
         exchange.says(&login_rejected(LOG_IN_AGAIN));
-        assert!(matches!(logged_off.receive(SOON), Err(ClientError::Closed)));
+        assert_matches!(logged_off.receive(SOON), Err(ClientError::Closed));
 
         let (mut replaced, exchange) = pair(0, 5);
         exchange.says(&login_rejected(SESSION_ENDED));
         exchange.says(&login_rejected(LOG_IN_AGAIN));
         for _ in 0..2 {
-            assert!(matches!(replaced.receive(SOON), Err(ClientError::Closed)));
+            assert_matches!(replaced.receive(SOON), Err(ClientError::Closed));
         }
     }
 
@@ -688,7 +689,7 @@ mod tests {
             UfoClient::login(address, credentials, SessionId::BLANK, 9, timeout)
         };
         let silence = login(&exchange(), Duration::from_millis(10));
-        assert!(matches!(silence, Err(ClientError::Timeout { .. })));
+        assert_matches!(silence, Err(ClientError::Timeout { .. }));
         for (answer, reason) in [
             (&login_rejected(LoginReject::NotAuthorized)[..], LoginReject::NotAuthorized),
             (

@@ -2,6 +2,7 @@
 //!
 //! A [`World`] is a transport with clients that can reach it. The tests use nothing else.
 
+use std::assert_matches;
 use std::collections::HashSet;
 
 use super::{ConnectionId, NetEvent, Transport};
@@ -169,7 +170,7 @@ pub(super) fn a_peer_that_ended_is_reported_once_and_can_still_receive(world: &m
     for _ in 0..200 {
         world.step();
         let event = world.server().next_event();
-        assert!(matches!(event, None | Some(NetEvent::Writable(_))), "{event:?}");
+        assert_matches!(event, None | Some(NetEvent::Writable(_)));
     }
     assert_eq!(world.client_sees(client), Seen::Open);
     world.server().close(id);
@@ -272,7 +273,7 @@ pub(super) fn a_peer_that_does_not_read_fills_the_queue_without_loss(world: &mut
     until(world, |world| {
         received.extend(world.client_receive(client));
         let event = world.server().next_event();
-        assert!(matches!(event, None | Some(NetEvent::Writable(_))), "{event:?}");
+        assert_matches!(event, None | Some(NetEvent::Writable(_)));
         writable |= event.is_some();
         (received.len() >= sent && writable).then_some(())
     });

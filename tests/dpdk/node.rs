@@ -1,5 +1,6 @@
 //! Whole nodes over a DPDK port, with brokers that use the kernel's TCP.
 
+use std::assert_matches;
 use std::fs;
 use std::net::{Ipv4Addr, TcpStream};
 use std::process::Command;
@@ -52,7 +53,7 @@ fn client_reconnects_to_a_restarted_node_without_waiting_for_a_timer() {
             assert!(run("ip neigh show 10.9.0.1").contains("INCOMPLETE"));
             node = files.start();
             let lost = session.client.receive(PATIENCE).map(drop);
-            assert!(matches!(lost, Err(ClientError::Closed | ClientError::Io { .. })), "{lost:?}");
+            assert_matches!(lost, Err(ClientError::Closed | ClientError::Io { .. }));
             let repeated;
             (session, repeated) = repeated_syns(|| files.log_in("ALFA01", 0));
             repeated

@@ -1,5 +1,7 @@
 //! Tests EAL and a DPDK port without a network. Each test runs in a process of its own.
 
+use std::assert_matches;
+
 use rialto::net::steering::SPREAD_KEY;
 use rialto::sys::dpdk::{DpdkError, Eal, Mempool, Port, PortConfig};
 
@@ -16,7 +18,7 @@ fn frames_pass_a_port_and_all_buffers_are_returned() {
         let eal = Eal::start(&eal("-l 0 --vdev=net_ring0")).unwrap();
         assert_eq!(core_affinity::get_core_ids(), before, "EAL moved the thread");
         eal.register_thread();
-        assert!(matches!(Eal::start(&[]), Err(DpdkError::StartedBefore)));
+        assert_matches!(Eal::start(&[]), Err(DpdkError::StartedBefore));
 
         let pool = Mempool::new(&eal, 1023).unwrap();
         let mut port = Port::start(&pool, ONE_QUEUE).unwrap().pop().unwrap();

@@ -1,6 +1,7 @@
 //! Damaged logs: lost durable data is reported with its position, an unacknowledged end is cut, and
 //! nothing else is changed.
 
+use std::assert_matches;
 use std::fs::{self, File};
 use std::path::Path;
 
@@ -287,7 +288,7 @@ fn a_damaged_segment_header_is_named_if_frames_follow() {
         flip(&scratch.segment(number), 100);
     }
     flip(&scratch.segment(0), 100);
-    assert!(matches!(Reader::open(&scratch.0), Err(StoreError::Damaged { .. })));
+    assert_matches!(Reader::open(&scratch.0), Err(StoreError::Damaged { .. }));
 }
 
 #[test]
@@ -304,13 +305,13 @@ fn a_log_opens_only_with_its_own_segment_size_and_kind() {
     let (scratch, _) = old_log();
     let open = |options| Writer::open(&scratch.0, options).map(|_| ()).unwrap_err();
     let error = open(Options::new(LogKind::Commands, 2 * SEGMENT));
-    assert!(matches!(&error, StoreError::SegmentSize { found: SEGMENT, wanted: 2_097_152, .. }));
+    assert_matches!(&error, StoreError::SegmentSize { found: SEGMENT, wanted: 2_097_152, .. });
     assert!(error.to_string().contains("1048576") && error.to_string().contains("2097152"));
     let error = open(Options::new(LogKind::Events, SEGMENT));
-    assert!(matches!(error, StoreError::Kind { found: LogKind::Commands, .. }));
+    assert_matches!(error, StoreError::Kind { found: LogKind::Commands, .. });
     for bytes in [0, SEGMENT / 2, SEGMENT + 64, 8 << 30] {
         let error = open(Options::new(LogKind::Commands, bytes));
-        assert!(matches!(error, StoreError::SegmentSizeRange { .. }), "{bytes}");
+        assert_matches!(error, StoreError::SegmentSizeRange { .. }, "{bytes}");
     }
 }
 
@@ -326,7 +327,7 @@ fn a_second_writer_is_refused_while_the_first_is_open() {
 #[test]
 fn an_empty_directory_is_not_a_log() {
     let scratch = Scratch::new();
-    assert!(matches!(Reader::open(&scratch.0), Err(StoreError::NoLog { .. })));
+    assert_matches!(Reader::open(&scratch.0), Err(StoreError::NoLog { .. }));
 }
 
 #[test]
@@ -386,7 +387,7 @@ fn frames_long_before_a_landmark_are_not_checked_again_in_the_same_boot() {
     flip(&scratch.segment(1), 8 * 512 * 1_024);
     assert_eq!(checked(landmark).unwrap(), some);
     scratch.forget_positions();
-    assert!(matches!(checked(landmark), Err(StoreError::Damaged { .. })));
+    assert_matches!(checked(landmark), Err(StoreError::Damaged { .. }));
     // A missing segment is always detected.
     scratch.restore(&contents);
     fs::remove_file(scratch.segment(1)).unwrap();

@@ -1,5 +1,6 @@
 //! Logs on a disk whose newest segments are reused memory.
 
+use std::assert_matches;
 use std::collections::BTreeSet;
 use std::fs;
 use std::os::unix::fs::{MetadataExt as _, PermissionsExt as _};
@@ -220,7 +221,7 @@ fn removed_hot_segments_are_reported_and_their_frames_still_reach_the_files() {
     log.hot_files().iter().try_for_each(fs::remove_file).unwrap();
     let said = log.reader().next_frame().unwrap_err().to_string();
     assert!(said.contains("the same view of that directory"), "{said}");
-    assert!(matches!(writer.reader().check_hot_segments(), Err(StoreError::HotRemoved { .. })));
+    assert_matches!(writer.reader().check_hot_segments(), Err(StoreError::HotRemoved { .. }));
     drop(writer);
     assert_eq!(log.last_record_in_files(), 7);
 }

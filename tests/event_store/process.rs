@@ -3,6 +3,7 @@
 //! Each test runs this test program again as another process: the test [`child`], whose task is in
 //! the environment variable `PART`.
 
+use std::assert_matches;
 use std::fs;
 use std::io::{BufRead, BufReader, Write};
 use std::path::Path;
@@ -241,10 +242,10 @@ fn fill_the_disk(directory: &Path) {
     rialto_harness::eventually("the incomplete segment is removed", || !path.exists());
     let end = *writer.chain();
     let (header, payload) = next_frame(&writer, 100);
-    assert!(matches!(writer.append(&header, &payload), Err(StoreError::NoSpace { .. })));
+    assert_matches!(writer.append(&header, &payload), Err(StoreError::NoSpace { .. }));
     assert_eq!(*writer.chain(), end);
     let error = open(&directory.join("other")).unwrap_err();
-    assert!(matches!(error, StoreError::NoSpace { .. }), "{error}");
+    assert_matches!(error, StoreError::NoSpace { .. }, "{error}");
 
     fs::remove_dir_all(directory.join("other")).unwrap();
     fs::remove_file(ballast).unwrap();

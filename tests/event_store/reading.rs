@@ -1,5 +1,6 @@
 //! Reading appended frames in order and by position, in the writer's process and in others.
 
+use std::assert_matches;
 use std::fs;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -80,7 +81,7 @@ fn a_log_of_an_earlier_boot_is_read_to_its_end_and_locked_for_writers_meanwhile(
     let before = scratch.contents();
     let mut reader = Reader::open(&scratch.0).unwrap();
     assert_eq!(read_on(&mut reader).len(), 3);
-    assert!(matches!(open(&scratch.0), Err(StoreError::Locked { .. })));
+    assert_matches!(open(&scratch.0), Err(StoreError::Locked { .. }));
     drop(reader);
     assert_eq!(scratch.contents(), before);
     open(&scratch.0).unwrap();
@@ -205,12 +206,12 @@ fn any_record_is_found_by_its_position_with_the_header_of_its_frame() {
             assert_eq!(found.header.time.0, found.header.index * 1_000);
             if found.lines.len() > 1 {
                 let inside = position.plus(64);
-                assert!(matches!(reader.record_at(inside), Err(StoreError::NoRecord { .. })));
+                assert_matches!(reader.record_at(inside), Err(StoreError::NoRecord { .. }));
             }
         }
         assert_eq!(reader.position(), Position::FIRST);
         for free in [Position(0), Position(SEGMENT), Position(SEGMENT - 64)] {
-            assert!(matches!(reader.frame_containing(free), Err(StoreError::NoRecord { .. })));
+            assert_matches!(reader.frame_containing(free), Err(StoreError::NoRecord { .. }));
         }
     }
 }
@@ -238,7 +239,7 @@ fn seeking_finds_the_frame_at_a_position_or_the_next_one() {
     assert_eq!(next_after(Position(SEGMENT)), Some(in_second));
     let end = writer.chain().end;
     assert_eq!(next_after(end), None);
-    assert!(matches!(reader.seek(end.plus(64)), Err(StoreError::NotCommitted { .. })));
+    assert_matches!(reader.seek(end.plus(64)), Err(StoreError::NotCommitted { .. }));
     commit(&mut writer, 1);
     assert_eq!(reader.next_frame().unwrap().unwrap().header.start, end);
 }

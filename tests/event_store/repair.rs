@@ -1,6 +1,7 @@
 //! Repairing a damaged log from a copy: only damaged parts are replaced, and an unsuitable copy
 //! changes nothing.
 
+use std::assert_matches;
 use std::fs::{self, File};
 use std::os::unix::fs::FileExt as _;
 use std::path::PathBuf;
@@ -108,7 +109,7 @@ fn damaged_parts_are_restored_and_the_rest_is_not_changed() {
         damage();
         if log.0.exists() {
             let error = open(&log.0).unwrap_err();
-            assert!(matches!(error, StoreError::Damaged { .. }), "{what}: {error}");
+            assert_matches!(error, StoreError::Damaged { .. }, "{what}: {error}");
         }
         let before = log.0.exists().then(|| log.contents());
         let planned = repair(&log.0, &copy.0, true, |_, _| ()).unwrap();
@@ -196,7 +197,7 @@ fn a_damaged_copy_is_refused_with_the_position_of_its_damage() {
     assert_eq!((path, *position), (&copy.segment(0), starts[4]));
     // If the same frame is damaged in both, neither can repair the other.
     fs::copy(log.segment(0), copy.segment(0)).unwrap();
-    assert!(matches!(refused(&log, &copy), RepairError::Copy(_)));
+    assert_matches!(refused(&log, &copy), RepairError::Copy(_));
 }
 
 /// A log of three frames, followed by `others` frames with contents that depend on their number.
@@ -247,10 +248,10 @@ fn logs_in_use_and_logs_of_another_kind_cannot_be_copies() {
     let (log, starts) = log();
     let copy = copy_of(&log);
     write_at(&log, starts[1].plus(70), &[0xFF]);
-    assert!(matches!(refused(&log, &log), RepairError::Same { .. }));
+    assert_matches!(refused(&log, &log), RepairError::Same { .. });
     let (writer, _) = open(&copy.0).unwrap();
     let error = refused(&log, &copy);
-    assert!(matches!(error, RepairError::Store(StoreError::Locked { .. })), "{error}");
+    assert_matches!(error, RepairError::Store(StoreError::Locked { .. }), "{error}");
     drop(writer);
     // A reader that opened the log while its node was running still has it open. The log must not
     // change under it.
@@ -268,16 +269,16 @@ fn logs_in_use_and_logs_of_another_kind_cannot_be_copies() {
         &fs::read(copy.segment(0)).unwrap()[place(starts[1], 70)..][..1],
     );
     let error = refused(&copy, &other);
-    assert!(matches!(error, RepairError::Store(StoreError::Locked { .. })), "{error}");
+    assert_matches!(error, RepairError::Store(StoreError::Locked { .. }), "{error}");
     drop(reader);
     mend(&copy, &other).unwrap();
     let empty = Scratch::new();
-    assert!(matches!(refused(&log, &empty), RepairError::Store(StoreError::NoLog { .. })));
+    assert_matches!(refused(&log, &empty), RepairError::Store(StoreError::NoLog { .. }));
     let larger = Scratch::new();
     let options = rialto::event_store::Options { segment_bytes: 2 * SEGMENT, ..super::options() };
     drop(rialto::event_store::Writer::open(&larger.0, options).unwrap());
     let error = refused(&log, &larger);
-    assert!(matches!(error, RepairError::Store(StoreError::SegmentSize { .. })), "{error}");
+    assert_matches!(error, RepairError::Store(StoreError::SegmentSize { .. }), "{error}");
     let error = open(&log.0).unwrap_err();
     let StoreError::Damaged { damage: Damage::Frame(_), .. } = &error else { panic!("{error}") };
     assert!(error.to_string().contains("rialto log repair --from"));

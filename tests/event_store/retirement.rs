@@ -1,6 +1,7 @@
 //! Removing old segments: which ones are kept, who can still read them, and the errors for readers
 //! that need a removed one.
 
+use std::assert_matches;
 use std::fs::{self, File};
 use std::hint::black_box;
 use std::os::unix::fs::MetadataExt as _;
@@ -144,9 +145,9 @@ fn a_reader_that_needs_a_removed_segment_is_told_where_it_can_continue() {
         assert!(matches!(refused, StoreError::Retired { sequence, .. } if sequence == go_on));
     }
     let refused = early.seek(Position(SEGMENT)).unwrap_err();
-    assert!(matches!(refused, StoreError::Retired { .. }), "{refused}");
+    assert_matches!(refused, StoreError::Retired { .. }, "{refused}");
     let refused = early.record_at(Position(2 * SEGMENT + 128)).unwrap_err();
-    assert!(matches!(refused, StoreError::Retired { .. }), "{refused}");
+    assert_matches!(refused, StoreError::Retired { .. }, "{refused}");
     early.seek_to_sequence(go_on).unwrap();
     assert_eq!(read_on(&mut early), (go_on, writer.chain().next_sequence));
 }
@@ -362,14 +363,14 @@ fn a_log_without_its_first_segments_needs_its_beginning_file() {
         assert!(matches!(&error, StoreError::Beginning { path: named } if *named == path));
     }
     fs::remove_file(&path).unwrap();
-    assert!(matches!(open(&scratch.0).unwrap_err(), StoreError::Damaged { .. }));
+    assert_matches!(open(&scratch.0).unwrap_err(), StoreError::Damaged { .. });
     fs::write(&path, &beginning).unwrap();
     // Nor may the log end where it begins, because a durable frame followed the removed segments.
     for number in 2..6 {
         let _ = fs::remove_file(scratch.segment(number));
     }
     let found = survey_knowing(&scratch.0, Known::NOTHING, |_| ());
-    assert!(matches!(found, Err(StoreError::NoLog { .. })));
+    assert_matches!(found, Err(StoreError::NoLog { .. }));
     let error = open(&scratch.0).unwrap_err();
     let StoreError::Damaged { position, .. } = &error else { panic!("{error}") };
     assert_eq!(*position, Position(2 * SEGMENT + 64));
@@ -395,7 +396,7 @@ fn a_log_without_its_first_segments_is_repaired_from_an_older_copy_but_not_the_r
     assert!(fs::read(scratch.segment(3)).unwrap() == whole);
     File::options().write(true).open(copy.segment(1)).unwrap().set_len(999).unwrap();
     let error = repair(&copy.0, &scratch.0, false, |_, _| ()).unwrap_err();
-    assert!(matches!(error, RepairError::CopyBegins { .. }), "{error}");
+    assert_matches!(error, RepairError::CopyBegins { .. }, "{error}");
 }
 
 /// How often the calling thread has slept.

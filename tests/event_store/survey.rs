@@ -1,5 +1,6 @@
 //! Surveys of logs: their contents, whether in use or not, and the first damage.
 
+use std::assert_matches;
 use std::fs;
 use std::os::unix::fs::FileExt as _;
 
@@ -127,5 +128,5 @@ fn a_lost_end_is_detected_only_with_the_durable_position() {
 fn a_directory_without_a_log_is_an_error() {
     let scratch = Scratch::new();
     let error = survey(&scratch.0, |_| ()).unwrap_err();
-    assert!(matches!(error, StoreError::NoLog { .. }), "{error}");
+    assert_matches!(error, StoreError::NoLog { .. }, "{error}");
 }

@@ -1,6 +1,7 @@
 //! The view that a program beside a node has of the logs: whether they advance, and whether they
 //! are still those that it has read.
 
+use std::assert_matches;
 use std::fs;
 use std::path::Path;
 
@@ -36,7 +37,7 @@ fn logs_are_stalled_while_their_node_is_away_and_replaced_by_a_restore() {
     assert_eq!(tail.state_now(), TailState::Stalled(Stall::NoWriter));
     let running = node(logs);
     // The log time of these frames is not the clock's.
-    assert!(matches!(tail.state_now(), TailState::Live | TailState::Stalled(Stall::NodeLags)));
+    assert_matches!(tail.state_now(), TailState::Live | TailState::Stalled(Stall::NodeLags));
 
     drop(running);
     fs::remove_dir_all(logs.join("events")).unwrap();

@@ -2,6 +2,7 @@
 //! stack on a wire in memory. The cost of each is counted, and others are answered as on an idle
 //! exchange.
 
+use std::assert_matches;
 use std::net::Ipv4Addr;
 
 use rialto::agent::{Agent, Publisher};
@@ -356,7 +357,7 @@ fn simultaneous_logins_are_accepted_by_turns() {
     world.run(CYCLES_MAX);
     for connection in connections {
         assert!(world.host.receive(connection, &mut packet) > 0);
-        assert!(matches!(soup::parse(&packet, 64), Ok(Some((Packet::LoginAccepted(_), _)))));
+        assert_matches!(soup::parse(&packet, 64), Ok(Some((Packet::LoginAccepted(_), _))));
     }
 }
 
@@ -410,7 +411,7 @@ fn logins_among_ten_thousand_sessions_cost_at_most_twice_the_first_ones() {
                 let size = host.receive(*connection, &mut packet);
                 if size > 0 {
                     let packet = soup::parse(&packet[..size], 64).unwrap();
-                    assert!(matches!(packet, Some((Packet::LoginAccepted(_), _))), "{packet:?}");
+                    assert_matches!(packet, Some((Packet::LoginAccepted(_), _)));
                     accepted += 1;
                 }
             }

@@ -7,6 +7,7 @@
 //! The counts are higher than a node's: this device allocates its frames, this cycle always
 //! visits the gateway twice, and an order's cycle also encodes the feed.
 
+use std::assert_matches;
 use std::process::Command;
 use std::{env, fs, hint};
 
@@ -87,7 +88,7 @@ fn trade() {
         }
         let answer = broker.receive(&path);
         let (answer, _) = soup::parse(&answer, 1_024).unwrap().expect("answered in one cycle");
-        assert!(matches!(answer, Packet::SequencedData([b'A', ..])), "{answer:?}");
+        assert_matches!(answer, Packet::SequencedData([b'A', ..]));
 
         settle(&mut path, &mut broker);
         if is_counted {

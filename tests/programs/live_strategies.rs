@@ -1,5 +1,6 @@
 //! A live strategy's view is true, or it gets an error: in Python and in Rust.
 
+use std::assert_matches;
 use std::process::Command;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
@@ -183,7 +184,7 @@ fn a_rust_strategy_that_loses_its_port_gets_an_error_and_the_requests_in_doubt()
     let open = || Venue::connect_with(&settings).unwrap();
     let (mut first, mut second) = (open(), open());
     while let Ok(update) = first.receive() {
-        assert!(matches!(update, Some(Update::Feed(_))), "{update:?}");
+        assert_matches!(update, Some(Update::Feed(_)));
     }
     buy(&mut second, 1);
     while !matches!(second.receive().unwrap(), Some(Update::Ouch([b'A', ..]))) {}

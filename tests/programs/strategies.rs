@@ -1,5 +1,6 @@
 //! Strategies in Python and Rust, in lockstep and against the sandbox.
 
+use std::assert_matches;
 use std::collections::VecDeque;
 use std::fmt::Write as _;
 use std::io::{BufRead as _, BufReader};
@@ -199,7 +200,7 @@ fn a_strategy_that_lags_hears_the_feed_to_the_end_of_the_day() {
             last = message.to_vec();
         }
     }
-    assert!(matches!(last[..], [b'S', .., b'C']), "{last:?}");
+    assert_matches!(last[..], [b'S', .., b'C'], "{last:?}");
 }
 
 #[track_caller]

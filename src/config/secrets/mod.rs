@@ -233,6 +233,7 @@ fn unwritable(path: &Path, source: io::Error) -> ConfigError {
 
 #[cfg(test)]
 mod tests {
+    use std::assert_matches;
     use std::fs::Permissions;
     use std::os::unix::fs::PermissionsExt as _;
 
@@ -278,12 +279,12 @@ mod tests {
         left.publish().unwrap();
         assert_eq!(PortSecrets::read(&path).unwrap(), made);
         assert!(PreparedSecrets::left_for(&path).is_none());
-        assert!(matches!(made.prepare(&path), Err(ConfigError::SecretsExist { .. })));
+        assert_matches!(made.prepare(&path), Err(ConfigError::SecretsExist { .. }));
 
         let taken = directory.join("taken");
         let prepared = made.prepare(&taken).unwrap();
         fs::write(&taken, "another file").unwrap();
-        assert!(matches!(prepared.publish(), Err(ConfigError::SecretsExist { .. })));
+        assert_matches!(prepared.publish(), Err(ConfigError::SecretsExist { .. }));
         assert_eq!(PreparedSecrets::left_for(&taken).unwrap().read().unwrap(), made);
     }
 

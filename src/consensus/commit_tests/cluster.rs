@@ -1,5 +1,6 @@
 //! Three nodes with real logs, joined by a network in memory that records every message.
 
+use std::assert_matches;
 use std::collections::VecDeque;
 
 use rialto_event_store::{Durability, LogKind, Options};
@@ -198,7 +199,7 @@ impl Cluster {
         let (payload, count) = (vec![record; lines], u16::try_from(lines).unwrap());
         self.act(1, |node, now, out| {
             let proposed = node.propose_lines(now, count, &payload, out).unwrap();
-            assert!(matches!(proposed, Proposed::Appended { .. }), "{proposed:?}");
+            assert_matches!(proposed, Proposed::Appended { .. });
         });
     }
 

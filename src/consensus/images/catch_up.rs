@@ -190,6 +190,8 @@ fn window(offer: &Offer, first: u64) -> u64 {
 
 #[cfg(test)]
 mod tests {
+    use std::assert_matches;
+
     use super::*;
 
     const TIMEOUTS: Patience = Patience { delay: Nanos(10), timeout: Nanos(100) };
@@ -283,10 +285,10 @@ mod tests {
         assert!(catch_up.offered(Nanos(0), NODE, offer(3)));
         let mut now = Nanos(0);
         while now.0 < SILENT_TIMEOUTS_MAX * TIMEOUTS.timeout.0 {
-            assert!(matches!(catch_up.poll(now), Some(ImageRequest::Get { .. })));
+            assert_matches!(catch_up.poll(now), Some(ImageRequest::Get { .. }));
             now = catch_up.due().unwrap();
         }
-        assert!(matches!(catch_up.poll(now), Some(ImageRequest::Seek { .. })));
+        assert_matches!(catch_up.poll(now), Some(ImageRequest::Seek { .. }));
         assert_eq!(catch_up.note_part(now, NODE, 9, 0), PartStatus::Unexpected);
     }
 

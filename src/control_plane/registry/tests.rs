@@ -1,5 +1,7 @@
 //! Writes go through a real engine, and are read back from its events.
 
+use std::assert_matches;
+
 use proptest::prelude::*;
 use rialto_engine::{Capacity, CommandFrames, Engine, FrameList, IndexSeed, MEMORY_SEGMENT_BYTES};
 use rialto_protocol::types::command::{ActivateVersion, CommandHeader};
@@ -67,7 +69,7 @@ fn a_sealed_row_is_read_only_with_the_key_of_its_table_and_only_in_its_place() {
     let moved = rialto_protocol::types::command::Put::parts(Table::STAFF, b"bob", store, 0, sealed);
     log.apply(moved[0].lines());
     let moved = get(&log, desk, Table::STAFF, "bob");
-    assert!(matches!(moved, Err(RegistryError::Unreadable { .. })), "{moved:?}");
+    assert_matches!(moved, Err(RegistryError::Unreadable { .. }));
 }
 
 #[test]

@@ -1,5 +1,6 @@
 //! Tests the channel over a real socket. The test plays the replica.
 
+use std::assert_matches;
 use std::path::Path;
 use std::time::Duration;
 use std::{fs, io, iter, thread};
@@ -121,7 +122,7 @@ fn requests_between_hosts_keep_their_released_text() {
     let capacity = config(Path::new("/control")).capacity().tables();
     let limits = serde_json::to_value(Signed::from(Request::Limits(capacity, 64))).unwrap();
     assert_eq!(limits, json!({ "Limits": [capacity, 64] }));
-    assert!(matches!(serde_json::from_value(limits), Ok(Signed::Bare(Request::Limits(_, 64)))));
+    assert_matches!(serde_json::from_value(limits), Ok(Signed::Bare(Request::Limits(_, 64))));
 
     let hosts =
         r#"{"Hosts":{"version":7,"members":[{"host":1,"address":"10.9.1.1:9200"}],"learners":[]}}"#;

@@ -194,13 +194,13 @@ impl Rights {
             Some((flag, value)) if flag.starts_with("--") => vec![flag, value],
             _ => vec![argument.as_str()],
         });
-        for pair in words.collect::<Vec<_>>().windows(2) {
-            match pair[0] {
-                "--state" => self.folder(Path::new(pair[1]), true)?,
-                "--applications" => self.file(file_of(pair[1]), true)?,
+        for &[option, value] in words.collect::<Vec<_>>().array_windows() {
+            match option {
+                "--state" => self.folder(Path::new(value), true)?,
+                "--applications" => self.file(file_of(value), true)?,
                 "--history" | "--notice" | "--keys" | "--secrets" | "--tls-certificate"
                 | "--tls-key" => {
-                    self.file(file_of(pair[1]), false)?;
+                    self.file(file_of(value), false)?;
                 }
                 _ => {}
             }

@@ -170,9 +170,9 @@ fn definitions_of_a_day_fill_each_event_frame_completely() {
         assert_eq!((header.index, header.term), (command.index - 1, command.term));
         assert_eq!(header.time, world.now);
     }
-    for pair in frames.windows(2) {
-        let next = usize::from(pair[1].1[0].0[1]) * LINE_BYTES;
-        assert!(pair[0].0.payload_bytes as usize + next > FRAME_PAYLOAD_BYTES_MAX);
+    for [(header, _), (_, following)] in frames.array_windows() {
+        let next = usize::from(following[0].0[1]) * LINE_BYTES;
+        assert!(header.payload_bytes as usize + next > FRAME_PAYLOAD_BYTES_MAX);
     }
     events(&world.events);
 }

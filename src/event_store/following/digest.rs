@@ -384,7 +384,7 @@ mod tests {
             let expected = days.iter().nth_back(earlier).map(|day| day.start);
             assert_eq!(reader.day_back(Nanos::MAX, earlier).unwrap(), expected);
         }
-        for [day, next] in days.windows(2).map(|pair| [pair[0], pair[1]]) {
+        for [day, next] in days.array_windows() {
             let after = day.start.plus(day.frame_bytes());
             assert_eq!(reader.first_day(after..next.start).unwrap(), None);
             assert_eq!(reader.first_day(after..reader.committed()).unwrap(), Some(next.start));
@@ -395,14 +395,14 @@ mod tests {
     fn a_reader_resumes_only_after_the_frame_with_its_hash() {
         let directory = tempfile::tempdir().unwrap();
         let (log, frames) = write(directory.path(), 1);
-        for pair in frames.windows(2) {
-            let (end, hash) = (pair[0].start.plus(pair[0].frame_bytes()), pair[1].previous_hash);
+        for [frame, next] in frames.array_windows() {
+            let (end, hash) = (frame.start.plus(frame.frame_bytes()), next.previous_hash);
             let mut reader = Reader::open(directory.path()).unwrap();
             assert!(!reader.resume(end, hash ^ 1) && !reader.resume(end.plus(1), hash));
-            assert!(!reader.resume(pair[0].start.plus(64), hash));
+            assert!(!reader.resume(frame.start.plus(64), hash));
             assert!(!reader.resume(log.chain().end, log.chain().hash));
             assert!(reader.resume(end, hash));
-            assert_eq!(reader.next_frame().unwrap().unwrap().header, &pair[1]);
+            assert_eq!(reader.next_frame().unwrap().unwrap().header, &next);
         }
     }
 

@@ -238,6 +238,8 @@ impl Backlog {
 
 #[cfg(test)]
 mod tests {
+    use std::assert_matches;
+
     use super::*;
 
     /// The times in milliseconds at which a reader that polls every 10 ms falls behind or is
@@ -274,7 +276,7 @@ mod tests {
             _ => 0,
         };
         let changes = changes(30_000, |ms| Some((ms - lag(ms), ms)));
-        assert!(matches!(changes[..], [6_000..6_200, 21_000]), "{changes:?}");
+        assert_matches!(changes[..], [6_000..6_200, 21_000], "{changes:?}");
     }
 
     #[test]

@@ -562,6 +562,8 @@ fn is_blank_after_header(file: &File) -> io::Result<bool> {
 
 #[cfg(test)]
 mod tests {
+    use std::assert_matches;
+
     use super::*;
 
     #[test]
@@ -571,6 +573,6 @@ mod tests {
         assert!(is_blank_log(&directory).unwrap());
         // As on a file system that has shut down, the lookup fails with another error than ENOENT.
         std::os::unix::fs::symlink(&directory, &directory).unwrap();
-        assert!(matches!(is_blank_log(&directory), Err(StoreError::Io { .. })));
+        assert_matches!(is_blank_log(&directory), Err(StoreError::Io { .. }));
     }
 }

@@ -1,6 +1,7 @@
 //! Tests of the journal over real files. A power cut is a copy of the files, put together from the
 //! sectors that the disk had before and after a write.
 
+use std::assert_matches;
 use std::fs;
 use std::path::Path;
 
@@ -367,6 +368,6 @@ fn after_a_failed_checkpoint_the_journal_keeps_its_frames() {
     let source = io::Error::other("the disk is gone");
     let failed = || Err(StoreError::Unsynced { path: PathBuf::new(), source });
     node.journal.monitor().checkpoint(failed).unwrap_err();
-    assert!(matches!(node.journal.close(), Err(StoreError::Unsynced { .. })));
+    assert_matches!(node.journal.close(), Err(StoreError::Unsynced { .. }));
     assert_eq!(node.recover(&node.cut_power()).unwrap().0, node.log.chain().end);
 }

@@ -477,6 +477,7 @@ fn io_error(action: &'static str, path: &Path) -> impl FnOnce(io::Error) -> Cont
 
 #[cfg(test)]
 mod tests {
+    use std::assert_matches;
     use std::fs;
 
     use super::*;
@@ -610,7 +611,7 @@ mod tests {
         assert!(matches!(&error, ControlError::Damaged { path } if *path == scratch.file()));
         assert_eq!(fs::read(scratch.file()).unwrap(), before);
         fs::write(scratch.file(), b"").unwrap();
-        assert!(matches!(ControlFile::open(&scratch.file()), Err(ControlError::Damaged { .. })));
+        assert_matches!(ControlFile::open(&scratch.file()), Err(ControlError::Damaged { .. }));
     }
 
     #[test]
@@ -633,7 +634,7 @@ mod tests {
     #[test]
     fn a_control_file_in_use_can_be_read() {
         let scratch = Scratch::new();
-        assert!(matches!(Control::read(&scratch.file()), Err(ControlError::Io { .. })));
+        assert_matches!(Control::read(&scratch.file()), Err(ControlError::Io { .. }));
         let mut control = ControlFile::open(&scratch.file()).unwrap();
         control.store(state(1)).unwrap();
         control.store(state(2)).unwrap();
@@ -653,6 +654,6 @@ mod tests {
         let path = Path::new("/dev/shm/rialto-control-test/control");
         let error = ControlFile::open(path).unwrap_err();
         let _ = fs::remove_dir(path.parent().unwrap());
-        assert!(matches!(error, ControlError::Volatile { .. }));
+        assert_matches!(error, ControlError::Volatile { .. });
     }
 }

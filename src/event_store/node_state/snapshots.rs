@@ -416,6 +416,8 @@ fn io_error(action: &'static str, path: &Path) -> impl FnOnce(io::Error) -> Snap
 
 #[cfg(test)]
 mod tests {
+    use std::assert_matches;
+
     use super::*;
 
     fn scratch() -> tempfile::TempDir {
@@ -457,7 +459,7 @@ mod tests {
             damaged[bit / 8] ^= 1 << (bit % 8);
             fs::write(&path, damaged).unwrap();
             let error = Snapshots::load(&path).unwrap_err();
-            assert!(matches!(error, SnapshotFileError::Damaged { .. }), "bit {bit}: {error}");
+            assert_matches!(error, SnapshotFileError::Damaged { .. }, "bit {bit}: {error}");
         }
         for length in 0..whole.len() {
             fs::write(&path, &whole[..length]).unwrap();
@@ -483,7 +485,7 @@ mod tests {
     fn a_full_disk_is_reported_and_keeps_the_other_snapshots() {
         // Nobody can create files in this directory, not even root.
         let error = Snapshots::new(Path::new("/proc/rialto")).store(&mark(9), b"content");
-        assert!(matches!(error, Err(SnapshotFileError::Io { .. })), "{error:?}");
+        assert_matches!(error, Err(SnapshotFileError::Io { .. }));
         let scratch = scratch();
         let snapshots = Snapshots::new(scratch.path());
         let path = snapshots.store(&mark(9), b"content").unwrap();
@@ -515,7 +517,7 @@ mod tests {
             forged.crc = forged.own_crc();
             fs::write(&path, [forged.as_bytes(), b"content"].concat()).unwrap();
             let read = Snapshots::mark(&path);
-            assert!(matches!(read, Err(SnapshotFileError::Damaged { .. })), "{read:?}");
+            assert_matches!(read, Err(SnapshotFileError::Damaged { .. }));
         }
     }
 }

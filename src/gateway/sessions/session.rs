@@ -281,6 +281,8 @@ impl From<SoupError> for Violation {
 
 #[cfg(test)]
 mod tests {
+    use std::assert_matches;
+
     use proptest::prelude::*;
     use rialto_protocol::types::{PortName, SessionId};
     use rialto_protocol::wire::soup::{LoginAccepted, LoginReject};
@@ -317,7 +319,7 @@ mod tests {
         let mut session = Session::new(START);
         let packet = bytes(&[Packet::LoginRequest(request)]);
         let received = session.receive(START, &packet).unwrap();
-        assert!(matches!(received.request, Some(Request::Login(_))));
+        assert_matches!(received.request, Some(Request::Login(_)));
         assert_eq!(received.consumed, packet.len());
         session.accept(START);
         session
@@ -356,7 +358,7 @@ mod tests {
         let stream = [login_packet.clone(), order.clone()].concat();
 
         let received = session.receive(START, &stream).unwrap();
-        assert!(matches!(received.request, Some(Request::Login(_))));
+        assert_matches!(received.request, Some(Request::Login(_)));
         assert_eq!(received.consumed, login_packet.len());
         assert_eq!(session.receive(START, &order), Ok(nothing(0, 0)));
 
@@ -384,7 +386,7 @@ mod tests {
         assert_eq!(session.due(after(30_000)), Some(Due::Dead));
         let packet = bytes(&[Packet::LoginRequest(login())]);
         let received = session.receive(after(29_500), &packet).unwrap();
-        assert!(matches!(received.request, Some(Request::Login(_))));
+        assert_matches!(received.request, Some(Request::Login(_)));
     }
 
     #[test]

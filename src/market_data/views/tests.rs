@@ -1,6 +1,7 @@
 //! Tests of views that follow a log: where they begin, and how new days and removed segments affect
 //! them.
 
+use std::assert_matches;
 use std::path::Path;
 use std::time::{Duration, Instant};
 
@@ -248,7 +249,7 @@ fn no_number_in_a_file_of_candles_causes_a_panic_although_its_checksum_is_valid(
         for resolution in Resolution::ALL {
             let trades = follower.trades().unwrap();
             let found = trades.candles(InstrumentId(1), resolution, Nanos::ZERO..Nanos::MAX);
-            assert!(matches!(found, Ok(_) | Err(CandleError::Damaged { .. })), "at {place}");
+            assert_matches!(found, Ok(_) | Err(CandleError::Damaged { .. }), "at {place}");
         }
     }
 }

@@ -37,8 +37,8 @@ pub(super) fn check(
 
 /// The memory that EAL allocates at its start.
 fn memory_mib(eal_args: &[String]) -> u64 {
-    let pair = eal_args.windows(2).rfind(|pair| pair[0] == "-m");
-    pair.and_then(|pair| pair[1].parse().ok()).unwrap_or(0)
+    let pair = eal_args.array_windows().rfind(|[option, _]| option == "-m");
+    pair.and_then(|[_, mib]| mib.parse().ok()).unwrap_or(0)
 }
 
 /// The directory with `sys`, `proc` and `dev`. Each method returns an obstacle with its remedy.

@@ -1,5 +1,6 @@
 //! The kernel transport with clients on the loopback interface.
 
+use std::assert_matches;
 use std::io::{ErrorKind, Read, Write};
 use std::net::{Ipv4Addr, Shutdown, SocketAddr, SocketAddrV4, TcpStream, UdpSocket};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
@@ -457,11 +458,11 @@ fn shutting_a_transport_closes_its_connections_and_stops_listening() {
                 break event;
             }
         };
-        assert!(matches!(opened, NetEvent::Opened { .. }), "{opened:?}");
+        assert_matches!(opened, NetEvent::Opened { .. });
         transport.shut();
         assert_eq!(transport.connection_count(), 0);
         let ended = client.read(&mut [0; 1]).map_err(|error| error.kind());
-        assert!(matches!(ended, Ok(0) | Err(ErrorKind::ConnectionReset)), "{ended:?}");
+        assert_matches!(ended, Ok(0) | Err(ErrorKind::ConnectionReset));
         let refused = TcpStream::connect(address).map_err(|error| error.kind());
         assert_eq!(refused.unwrap_err(), ErrorKind::ConnectionRefused);
     }

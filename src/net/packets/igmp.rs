@@ -178,6 +178,8 @@ fn tenths(code: u8, is_version_2: bool) -> u64 {
 
 #[cfg(test)]
 mod tests {
+    use std::assert_matches;
+
     use super::*;
 
     const START: Nanos = Nanos::from_secs(100);
@@ -238,7 +240,7 @@ mod tests {
 
             assert!(membership.take(&query(10, OTHER, length), after(50_000)));
             let answers = reports(&mut membership, 50_000..60_000);
-            assert!(matches!(answers[..], [(50_100..=51_000, OTHER, _)]), "{answers:?}");
+            assert_matches!(answers[..], [(50_100..=51_000, OTHER, _)], "{answers:?}");
         }
     }
 

@@ -207,6 +207,8 @@ impl PacketBuilder {
 
 #[cfg(test)]
 mod tests {
+    use std::assert_matches;
+
     use proptest::prelude::*;
 
     use super::*;
@@ -245,11 +247,11 @@ mod tests {
         let beat = heartbeat(session(), 18);
         assert_eq!(&beat, b"2611220001\0\0\0\0\0\0\0\x12\0\0");
         let packet = Packet::parse(&beat).unwrap();
-        assert!(matches!(packet, Packet { sequence: 18, body: Body::Heartbeat, .. }));
+        assert_matches!(packet, Packet { sequence: 18, body: Body::Heartbeat, .. });
         let end = end_of_session(session(), 18);
         assert_eq!(&end, b"2611220001\0\0\0\0\0\0\0\x12\xFF\xFF");
         let packet = Packet::parse(&end).unwrap();
-        assert!(matches!(packet, Packet { sequence: 18, body: Body::EndOfSession, .. }));
+        assert_matches!(packet, Packet { sequence: 18, body: Body::EndOfSession, .. });
     }
 
     #[test]

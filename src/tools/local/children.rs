@@ -296,6 +296,8 @@ pub fn tail(log: &Path) -> String {
 
 #[cfg(test)]
 mod tests {
+    use std::assert_matches;
+
     use super::*;
 
     const LIMIT: Duration = Duration::from_secs(20);
@@ -315,7 +317,7 @@ mod tests {
         let Some((id, Said::Line(line))) = children.next_said(LIMIT) else { panic!("silence") };
         assert_eq!((id, line.as_str()), (echo, "heard go"));
         children.close_input(echo);
-        assert!(matches!(children.next_said(LIMIT), Some((_, Said::End))));
+        assert_matches!(children.next_said(LIMIT), Some((_, Said::End)));
         children.join(echo, LIMIT).unwrap();
     }
 

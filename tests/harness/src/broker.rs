@@ -1,6 +1,7 @@
 //! A broker: a logged-in client with methods for orders. It turns the messages that it receives
 //! into short texts, which tests compare.
 
+use std::assert_matches;
 use std::net::SocketAddr;
 
 use rialto_client::{ClientError, Credentials, Incoming, Protocol, SessionClient};
@@ -193,7 +194,7 @@ impl Broker {
     #[track_caller]
     pub fn must_be_disconnected(&mut self) {
         let result = self.client.receive(SOON);
-        assert!(matches!(result, Err(ClientError::Closed)), "{result:?}");
+        assert_matches!(result, Err(ClientError::Closed));
     }
 }
 

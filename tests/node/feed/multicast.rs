@@ -1,6 +1,7 @@
 //! The feed as a subscriber on the loopback interface receives it: complete, in order, and
 //! sufficient to rebuild every book.
 
+use std::assert_matches;
 use std::net::Ipv4Addr;
 use std::sync::mpsc::{TryRecvError, channel};
 use std::time::Duration;
@@ -186,7 +187,7 @@ fn a_silent_feed_sends_heartbeats_and_an_ended_day_its_end_of_session() {
     for _ in 0..2 {
         let datagram = subscriber.socket.receive(SOON).unwrap().unwrap();
         let packet = Packet::parse(datagram).unwrap();
-        assert!(matches!(packet.body, Body::Heartbeat), "{packet:?}");
+        assert_matches!(packet.body, Body::Heartbeat, "{packet:?}");
         assert_eq!((packet.session, packet.sequence), (today().session(1), next));
     }
 

@@ -1,6 +1,7 @@
 //! Sessions over TCP: login, takeover, silence, and replay from any message, however the bytes are
 //! split.
 
+use std::assert_matches;
 use std::io::Write as _;
 use std::net::Shutdown;
 use std::sync::atomic::{AtomicU32, Ordering};
@@ -98,7 +99,7 @@ fn a_login_with_impossible_values_is_refused_without_effect_on_others() {
     let operator = node.site.credentials("OPER01");
     assert_eq!(login(operator, "", 1), Some(LoginReject::NotAuthorized));
     let elsewhere = Broker::login_to(node.site.admin, alfa, SessionId::BLANK, 1);
-    assert!(matches!(elsewhere, Err(ClientError::Refused(LoginReject::NotAuthorized))));
+    assert_matches!(elsewhere, Err(ClientError::Refused(LoginReject::NotAuthorized)));
     bystander.must_hear_nothing();
     node.stop_in_order();
     // The two logins that asked for messages after the end.
@@ -191,8 +192,8 @@ fn two_clients_that_compete_for_a_port_do_not_disturb_others() {
             }
         }
     }
-    let took_over = begun[..LOGINS as usize].windows(2);
-    assert!(took_over.into_iter().all(|pair| pair[1].since(pair[0]) >= INTERVAL), "{begun:?}");
+    let mut took_over = begun[..LOGINS as usize].array_windows();
+    assert!(took_over.all(|[last, next]| next.since(*last) >= INTERVAL), "{begun:?}");
     let mut alfa = Broker::greeted(&node, "ALFA01");
     alfa.must_hear_nothing();
 }

@@ -1,6 +1,7 @@
 //! Brokers that connect over TLS: they have the same sessions and limits as on the trading network.
 //! Clients that fail the handshake delay nobody.
 
+use std::assert_matches;
 use std::fs;
 use std::io::{Read as _, Write as _};
 use std::net::TcpStream;
@@ -190,7 +191,7 @@ fn openssls_client_can_log_in() {
         eventually("the login is answered", || hears.is_finished());
         let bytes = hears.join().unwrap().unwrap();
         let accepted = soup::parse(&bytes, 1_000).unwrap();
-        assert!(matches!(accepted, Some((Packet::LoginAccepted(_), 33))), "{accepted:?}");
+        assert_matches!(accepted, Some((Packet::LoginAccepted(_), 33)));
         client.kill().unwrap();
         client.wait().unwrap();
     }

@@ -1,6 +1,7 @@
 //! Order entry over UDP: the same sessions as over TCP, even if datagrams are lost. Unknown senders
 //! have no access.
 
+use std::assert_matches;
 use std::cell::Cell;
 use std::net::{Ipv4Addr, UdpSocket};
 use std::process::Command;
@@ -493,7 +494,7 @@ fn the_client_reports_a_login_for_messages_that_do_not_exist() {
     let node = Node::start();
     let (credentials, blank) = (node.site.credentials("ALFA01"), SessionId::BLANK);
     let result = rialto::client::UfoClient::login(node.site.ufo, credentials, blank, 3, SOON);
-    assert!(matches!(result, Err(ClientError::Refused(_))));
+    assert_matches!(result, Err(ClientError::Refused(_)));
 }
 
 mod long {

@@ -1,6 +1,7 @@
 //! `rialto market` on a running exchange: transfers, secrets, renamed instruments, short sale bans,
 //! splits, time zones, and the display of the market's state.
 
+use std::assert_matches;
 use std::fs;
 
 use rialto::client::{ClientError, Credentials};
@@ -75,7 +76,7 @@ fn a_port_gets_a_new_secret_and_the_old_one_becomes_invalid() {
     let login =
         |credentials| Broker::login_to(node.site.order_entry, credentials, SessionId::BLANK, 0);
     let refused = login(old);
-    assert!(matches!(refused, Err(ClientError::Refused(LoginReject::NotAuthorized))));
+    assert_matches!(refused, Err(ClientError::Refused(LoginReject::NotAuthorized)));
     let new = Credentials::new("ALFA01", secret).unwrap();
 
     let file = node.site.disk.join("again");

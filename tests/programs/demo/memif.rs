@@ -7,7 +7,7 @@ use std::path::Path;
 use std::process::Command;
 
 use rialto::sys::scheduling::{CoreSet, thread_id, threads_of};
-use rialto_harness::process::{children, command_line, is_running, thread_named};
+use rialto_harness::process::{command_line, family, is_running, thread_named};
 use rialto_harness::{Scratch, eventually, must_say, signal, succeeds};
 use serde_json::Value;
 
@@ -144,7 +144,7 @@ fn after_sigkill_no_process_or_socket_remains_and_the_next_demo_removes_the_logs
     assert!(has_socket());
 
     let outer = demo.started.process.id();
-    let all = descendants(outer);
+    let all = family(outer);
     assert_eq!(all.len(), 4, "the inner process, the node, the clients and the page's server");
     // Without its inner process, the outer one would remove the logs itself.
     rialto_harness::process::suspend(outer);
@@ -180,16 +180,11 @@ fn result(demo: &mut Command) -> Value {
 
 /// The process of a demo that has this word in its command line.
 fn process_with(demo: &Demo, word: &str) -> u32 {
-    let all = descendants(demo.started.process.id());
+    let all = family(demo.started.process.id());
     all.into_iter().find(|id| command_line(*id).iter().any(|it| it == word)).unwrap()
 }
 
 /// Each process comes before its children.
-fn descendants(process: u32) -> Vec<u32> {
-    let with_own = |child| [vec![child], descendants(child)].concat();
-    children(process).into_iter().flat_map(with_own).collect()
-}
-
 #[test]
 fn with_a_dpdk_that_lacks_the_driver_the_demo_says_so_and_trades_over_kernel_sockets() {
     const HIDE_DRIVERS: &str = r#"for drivers in "$(pkg-config --variable=libdir libdpdk)"/dpdk*

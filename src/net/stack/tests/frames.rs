@@ -49,7 +49,8 @@ fn initial_sequence_numbers_do_not_follow_from_each_other() {
     let (one, other) = (sequence_numbers(), sequence_numbers());
     let all: HashSet<_> = one.iter().chain(&other).collect();
     assert_eq!(all.len(), 64, "a number came twice: {one:?} {other:?}");
-    let steps: HashSet<_> = one.windows(2).map(|pair| pair[1].wrapping_sub(pair[0])).collect();
+    let steps: HashSet<_> =
+        one.array_windows().map(|[last, next]| next.wrapping_sub(*last)).collect();
     assert_eq!(steps.len(), 31, "numbers at equal steps: {one:?}");
     // Every bit is random. A correct generator violates these bounds once in 10^13 runs.
     for bit in 0..32 {

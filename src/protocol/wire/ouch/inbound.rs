@@ -256,6 +256,8 @@ impl Cancel {
 
 #[cfg(test)]
 mod tests {
+    use std::assert_matches;
+
     use proptest::prelude::*;
 
     use super::super::options::tests::any_options;
@@ -337,7 +339,7 @@ mod tests {
     fn a_cancel_may_end_with_an_empty_appendage() {
         let mut message = [0; 11];
         message[..9].copy_from_slice(Cancel::new(UserRefNum(7), Quantity(5)).as_bytes());
-        assert!(matches!(Inbound::parse(&message), Ok(Inbound::Cancel(_, []))));
+        assert_matches!(Inbound::parse(&message), Ok(Inbound::Cancel(_, [])));
     }
 
     #[test]
@@ -391,7 +393,7 @@ mod tests {
             message[0] = kind;
             assert!(Inbound::parse(&message).is_ok());
             message.push(0);
-            assert!(matches!(Inbound::parse(&message), Err(OuchError::Length { .. })));
+            assert_matches!(Inbound::parse(&message), Err(OuchError::Length { .. }));
         }
         assert_eq!(Inbound::parse(b"Y").unwrap_err(), OuchError::UnknownType(b'Y'));
     }

@@ -417,6 +417,8 @@ impl CancelRejected {
 
 #[cfg(test)]
 mod tests {
+    use std::assert_matches;
+
     use proptest::prelude::*;
 
     use super::super::options::tests::any_options;
@@ -518,7 +520,7 @@ mod tests {
 
     #[test]
     fn types_that_are_never_sent_differ_from_unknown_types() {
-        assert!(matches!(Outbound::parse(b"T"), Ok(Outbound::NotBuilt(b'T'))));
+        assert_matches!(Outbound::parse(b"T"), Ok(Outbound::NotBuilt(b'T')));
         assert_eq!(Outbound::parse(b"Y").unwrap_err(), OuchError::UnknownType(b'Y'));
         assert_eq!(Outbound::parse(b"").unwrap_err(), OuchError::Empty);
     }

@@ -32,6 +32,7 @@ mod appended;
 mod creating;
 mod hot;
 
+use std::assert_matches;
 use std::fs::File;
 use std::io;
 use std::ops::Range;
@@ -464,8 +465,9 @@ impl Segment {
     /// If the log is not frozen, or `at` is not a multiple of the line size.
     #[must_use]
     pub fn lines_from(&self, at: Position) -> &[Line] {
-        assert!(
-            matches!(self.log.bound, Bound::Frozen { .. }),
+        assert_matches!(
+            self.log.bound,
+            Bound::Frozen { .. },
             "only a frozen log can be read to its end"
         );
         let end = self.start + self.map.len() as u64;

@@ -129,7 +129,8 @@ fn check_confinement(path: &Path, config: &Config) -> Result<(), Failure> {
     let words = companions.api.iter().flatten().flat_map(|word| word.splitn(2, '='));
     let words: Vec<_> = words.collect();
     let is_file = |option| ["--keys", "--history", "--applications"].contains(&option);
-    let of_api = words.windows(2).filter(|pair| is_file(pair[0])).map(|pair| pair[1]);
+    let of_api =
+        words.array_windows().filter_map(|&[option, file]| is_file(option).then_some(file));
     let of_reporter = companions.reporter.iter().map(|reporter| reporter.database.as_str());
     for file in of_api.chain(of_reporter).filter(|file| !file.contains("://")) {
         let file = real(&std::path::absolute(file)?);

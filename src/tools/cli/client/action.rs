@@ -286,6 +286,8 @@ fn shares(text: &str) -> Result<Quantity, ActionError> {
 
 #[cfg(test)]
 mod tests {
+    use std::assert_matches;
+
     use super::*;
 
     fn typed(text: &str) -> Limit {
@@ -346,10 +348,10 @@ mod tests {
         assert_eq!(parse("replace 7 60 10.55"), Ok(replace(price, none)));
         assert_eq!(parse("replace 7 60 id=web-7"), Ok(replace(None, id)));
         assert_eq!(parse("replace 7 60 10.55 id=web-7"), Ok(replace(price, id)));
-        assert!(matches!(parse("replace 7 60 id=web-7 10.55"), Err(ActionError::Words(_))));
-        assert!(matches!(parse("replace 7"), Err(ActionError::Words(_))));
-        assert!(matches!(parse("replace me 60"), Err(ActionError::Reference(_))));
-        assert!(matches!(parse("replace 7 60 market"), Err(ActionError::Price(..))));
+        assert_matches!(parse("replace 7 60 id=web-7 10.55"), Err(ActionError::Words(_)));
+        assert_matches!(parse("replace 7"), Err(ActionError::Words(_)));
+        assert_matches!(parse("replace me 60"), Err(ActionError::Reference(_)));
+        assert_matches!(parse("replace 7 60 market"), Err(ActionError::Price(..)));
     }
 
     #[test]
@@ -381,13 +383,13 @@ mod tests {
         let (order, quantity) = (UserRefNum(7), Quantity(50));
         let modify = Action::Modify { order, side: Side::SellShort, quantity };
         assert_eq!(parse("modify 7 short 50"), Ok(modify));
-        assert!(matches!(parse("modify 7 wave 50"), Err(ActionError::Words(_))));
+        assert_matches!(parse("modify 7 wave 50"), Err(ActionError::Words(_)));
         let acme = Symbol::new("ACME").unwrap();
         let (symbol, firm) = (Symbol::BLANK, false);
         assert_eq!(parse("cancel-all acme"), Ok(Action::CancelAll { symbol: acme, firm }));
         assert_eq!(parse("cancel-all"), Ok(Action::CancelAll { symbol, firm }));
         assert_eq!(parse("cancel-firm"), Ok(Action::CancelAll { symbol, firm: true }));
-        assert!(matches!(parse("cancel-all acme globx"), Err(ActionError::Words(_))));
+        assert_matches!(parse("cancel-all acme globx"), Err(ActionError::Words(_)));
         assert_eq!(parse("disable"), Ok(Action::SwitchEntry { enables: false, firm }));
         let enabled = Action::SwitchEntry { enables: true, firm: true };
         assert_eq!(parse("enable-firm"), Ok(enabled));
@@ -397,15 +399,15 @@ mod tests {
     #[test]
     fn errors_say_what_is_wrong_with_a_line() {
         assert!(parse("hold 100").unwrap_err().to_string().contains("buy QUANTITY"));
-        assert!(matches!(parse("buy 100 ACME"), Err(ActionError::Words(_))));
-        assert!(matches!(parse("buy 1 ACME 1 soon"), Err(ActionError::Words(_))));
-        assert!(matches!(parse("buy 1 ACME 1 until=2027-13-45"), Err(ActionError::Date(_))));
-        assert!(matches!(parse("buy x ACME 1"), Err(ActionError::Quantity(_))));
-        assert!(matches!(parse("buy 1 TOOLONGSYM 1"), Err(ActionError::Symbol(_))));
-        assert!(matches!(parse("buy 1 ACME 1.000000001"), Err(ActionError::Price(_))));
-        assert!(matches!(parse("cancel me"), Err(ActionError::Reference(_))));
+        assert_matches!(parse("buy 100 ACME"), Err(ActionError::Words(_)));
+        assert_matches!(parse("buy 1 ACME 1 soon"), Err(ActionError::Words(_)));
+        assert_matches!(parse("buy 1 ACME 1 until=2027-13-45"), Err(ActionError::Date(_)));
+        assert_matches!(parse("buy x ACME 1"), Err(ActionError::Quantity(_)));
+        assert_matches!(parse("buy 1 TOOLONGSYM 1"), Err(ActionError::Symbol(_)));
+        assert_matches!(parse("buy 1 ACME 1.000000001"), Err(ActionError::Price(_)));
+        assert_matches!(parse("cancel me"), Err(ActionError::Reference(_)));
         for line in ["buy 1 ACME 1 id=", "buy 1 ACME 1 id=a,b", "replace 7 60 id=a,b"] {
-            assert!(matches!(parse(line), Err(ActionError::Id(_))), "{line}");
+            assert_matches!(parse(line), Err(ActionError::Id(_)), "{line}");
         }
     }
 }

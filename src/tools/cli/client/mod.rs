@@ -205,6 +205,7 @@ fn invalid(message: String) -> CliError {
 
 #[cfg(test)]
 mod tests {
+    use std::assert_matches;
     use std::io::{Read as _, Write as _};
     use std::net::{SocketAddr, TcpListener, TcpStream};
     use std::thread;
@@ -344,7 +345,7 @@ mod tests {
                         replace ref 7: not sent, no order has this reference\n\
                         logged out of session 2611220001, next message 3\n";
         assert_eq!(said, expected);
-        assert!(matches!(ended, Err(CliError::NotDone { failed: 2, made: 2 })), "{ended:?}");
+        assert_matches!(ended, Err(CliError::NotDone { failed: 2, made: 2 }));
     }
 
     #[test]
@@ -385,7 +386,7 @@ mod tests {
             assert_eq!(exchange.hears(), None);
         });
         assert!(said.contains("enter ref 7: ignored"), "{said}");
-        assert!(matches!(ended, Err(CliError::NotDone { failed: 1, made: 1 })), "{ended:?}");
+        assert_matches!(ended, Err(CliError::NotDone { failed: 1, made: 1 }));
     }
 
     #[test]
@@ -407,7 +408,7 @@ mod tests {
             leader.rejects(2);
             // A query follows if the answer was late.
             while let Some(message) = leader.hears() {
-                assert!(matches!(Inbound::parse(&message), Ok(Inbound::AccountQuery(_))));
+                assert_matches!(Inbound::parse(&message), Ok(Inbound::AccountQuery(_)));
                 let answer = AccountAnswer {
                     kind: AccountAnswer::KIND,
                     timestamp: 0.into(),
@@ -424,7 +425,7 @@ mod tests {
         cluster.join().unwrap();
         let said = String::from_utf8(out).unwrap();
         assert!(said.contains("logged in again, next message 2; requests sent again: 1"), "{said}");
-        assert!(matches!(ended, Err(CliError::NotDone { failed: 2, made: 2 })), "{ended:?}");
+        assert_matches!(ended, Err(CliError::NotDone { failed: 2, made: 2 }));
     }
 
     #[test]

@@ -37,10 +37,10 @@ pub(super) fn join(args: &Args) -> Result<Box<dyn Line>, CliError> {
             };
             Ok(Box::new(Multicast { group, socket }))
         }
-        #[cfg(feature = "aeron")]
-        None => Ok(Box::new(super::aeron::Aeron::join(args)?)),
-        #[cfg(not(feature = "aeron"))]
-        None => Err(std::io::Error::other(format!("--aeron: {}", rialto_config::NO_AERON)).into()),
+        None => cfg_select! {
+            feature = "aeron" => Ok(Box::new(super::aeron::Aeron::join(args)?)),
+            _ => Err(std::io::Error::other(format!("--aeron: {}", rialto_config::NO_AERON)).into()),
+        },
     }
 }
 

@@ -215,7 +215,7 @@ impl Drill {
                 let Some(frame) = reader.next_frame()? else { return Ok(true) };
                 frames.push((frame.header, frame.payload));
             }
-            if frames.windows(2).any(|pair| pair[0] != pair[1]) {
+            if frames.array_windows().any(|[one, next]| one != next) {
                 return Ok(false);
             }
         }

@@ -1,5 +1,7 @@
 //! The duties that raft-rs leaves to its caller, one in each test.
 
+use std::assert_matches;
+
 use raft::eraftpb::{Entry, Message, MessageType};
 use rialto_consensus::{
     Body, Change, Codec, FrameLog as _, JumpLimit, Members, Moment, Node, NodeFailure, NodeId,
@@ -88,7 +90,7 @@ fn a_node_that_lacks_a_committed_frame_gives_up_its_incarnation() {
     let (mut node, mut out) = (second_of_three(), SimTransport::default());
     let lost = heartbeat(NodeId::first(1), NodeId::first(2), 10);
     let failure = node.receive(NOW, &lost, &mut out).unwrap_err();
-    assert!(matches!(failure, NodeFailure::Moved { index: 0 }), "{failure}");
+    assert_matches!(failure, NodeFailure::Moved { index: 0 }, "{failure}");
     assert!(node.control().is_renounced && out.queues().sent.iter().all(|it| it.1[5] != 4));
 }
 
@@ -115,7 +117,7 @@ fn a_single_voter_leads_again_only_once_its_log_is_durable() {
 
     // The node resigns while a part of its log is not durable.
     let proposed = node.propose(now, 1, vec![Line::ZERO], &mut out).unwrap();
-    assert!(matches!(proposed, Proposed::Appended { .. }));
+    assert_matches!(proposed, Proposed::Appended { .. });
     node.resign(now, &mut out).unwrap();
     let now = passes(&mut node, &mut out, elections, false);
     node.campaign(now, &mut out).unwrap().unwrap();

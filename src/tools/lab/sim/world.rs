@@ -513,7 +513,7 @@ impl World {
         let longest = running().map(|host| host.machine.applied).max();
         let hashes = running().filter(|host| Some(host.machine.applied) == longest);
         let hashes: Vec<_> = hashes.map(|host| host.machine.state_hash()).collect();
-        if hashes.windows(2).any(|pair| pair[0] != pair[1]) {
+        if hashes.array_windows().any(|[one, next]| one != next) {
             self.checks.violation("engines with equal logs have different states".to_owned());
         }
         same

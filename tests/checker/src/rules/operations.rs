@@ -88,8 +88,10 @@ fn times(evidence: &Evidence, findings: &mut Vec<Finding>) {
         let holds = *claimed <= paused + STALL_MS;
         demand!(findings, Stall, holds, "host {host}, paused at {paused}, was live at {claimed}");
     }
-    for pair in records.ouch.heard.windows(2).filter(|pair| pair[1].at > pair[0].at + DOCTOR_MS) {
-        let silence = pair[0].at..pair[1].at;
+    for [last, next] in
+        records.ouch.heard.array_windows().filter(|[last, next]| next.at > last.at + DOCTOR_MS)
+    {
+        let silence = last.at..next.at;
         // The clients stop sending only at the end of a run.
         if records.traded.get(OUCH.name).is_none_or(|all| all.iter().all(|t| t.0 < silence.start)) {
             continue;

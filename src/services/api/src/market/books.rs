@@ -90,7 +90,7 @@ impl Books {
             bounds.extend(starts.filter(|start| times.contains(start)));
         }
         bounds.push(times.end);
-        let mut days: Vec<_> = bounds.windows(2).map(|day| day[0]..day[1]).collect();
+        let mut days: Vec<_> = bounds.array_windows().map(|&[start, end]| start..end).collect();
         if is_last {
             days.reverse();
         }

@@ -1,5 +1,6 @@
 //! Tests that any change of an archive is found and named, and that damaged logs are not archived.
 
+use std::assert_matches;
 use std::fs;
 use std::os::unix::fs::FileExt as _;
 use std::path::{Path, PathBuf};
@@ -89,7 +90,7 @@ fn a_file_that_is_missing_is_named() {
         fs::rename(&away, &path).unwrap();
     }
     fs::remove_file(archive.join("manifest.json")).unwrap();
-    assert!(matches!(verify(&archive), Err(ArchiveError::NoArchive { .. })));
+    assert_matches!(verify(&archive), Err(ArchiveError::NoArchive { .. }));
 }
 
 #[test]

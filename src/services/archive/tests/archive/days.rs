@@ -1,5 +1,7 @@
 //! Tests which days are archived: each ended day of one log, once.
 
+use std::assert_matches;
+
 use rialto::event_store::Reader;
 use rialto::node::{Below, archived};
 use rialto::types::Position;
@@ -66,7 +68,7 @@ fn neither_lost_and_found_nor_a_damaged_old_day_stops_archiving_or_retention() {
 fn a_log_without_a_day_has_nothing_to_archive() {
     let scratch = Scratch::in_memory();
     let _exchange = Exchange::new(&scratch.logs());
-    assert!(matches!(scratch.eod(SMALL), Err(ArchiveError::NoDay { .. })));
+    assert_matches!(scratch.eod(SMALL), Err(ArchiveError::NoDay { .. }));
     assert!(scratch.names().is_empty());
 }
 
@@ -125,10 +127,8 @@ fn several_days_are_archived_in_order_without_gaps() {
         .map(|session| Manifest::read(&scratch.archive_of(session)).unwrap().unwrap());
     assert_eq!(manifests[0].events.first_sequence, 1);
     assert_eq!(manifests[0].commands.first_sequence, 1);
-    for pair in manifests.windows(2) {
-        for (before, after) in
-            [(&pair[0].events, &pair[1].events), (&pair[0].commands, &pair[1].commands)]
-        {
+    for [day, next] in manifests.array_windows() {
+        for (before, after) in [(&day.events, &next.events), (&day.commands, &next.commands)] {
             assert_eq!(after.first_sequence, before.last_sequence + 1);
             assert_eq!(after.first_frame, before.sealed_below);
         }
@@ -173,7 +173,7 @@ fn days_of_another_log_are_refused() {
         exchange.end_day();
         std::fs::rename(scratch.archives(), other.archives()).unwrap();
         let error = other.eod(SMALL).unwrap_err();
-        assert!(matches!(error, ArchiveError::OtherLog { .. }), "{error}");
+        assert_matches!(error, ArchiveError::OtherLog { .. }, "{error}");
         assert!(error.to_string().contains("nothing was written"), "{error}");
         std::fs::rename(other.archives(), scratch.archives()).unwrap();
     }
@@ -194,7 +194,7 @@ fn a_command_log_of_another_node_is_refused() {
     std::fs::remove_dir_all(scratch.logs().join("commands")).unwrap();
     std::fs::rename(other.logs().join("commands"), scratch.logs().join("commands")).unwrap();
     let error = scratch.eod(SMALL).unwrap_err();
-    assert!(matches!(error, ArchiveError::NoCommands { .. }), "{error}");
+    assert_matches!(error, ArchiveError::NoCommands { .. }, "{error}");
     assert!(scratch.names().is_empty());
 }
 
@@ -205,7 +205,7 @@ fn only_one_process_archives_into_a_directory() {
     exchange.end_day();
     std::fs::create_dir_all(scratch.archives()).unwrap();
     let lock = rialto::sys::disk::file::DirectoryLock::exclusive(&scratch.archives()).unwrap();
-    assert!(matches!(scratch.eod(SMALL), Err(ArchiveError::Busy { .. })));
+    assert_matches!(scratch.eod(SMALL), Err(ArchiveError::Busy { .. }));
     drop(lock);
     scratch.eod(SMALL).unwrap();
 }

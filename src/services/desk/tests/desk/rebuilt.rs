@@ -1,5 +1,6 @@
 //! `desk.db` is only an index: the desk builds it again from the log and the archive.
 
+use std::assert_matches;
 use std::fs;
 
 use rialto_config::venue::Program;
@@ -148,7 +149,7 @@ fn blocked_transfers_wait_for_their_release_and_a_full_table_leaves_the_kill_swi
         let store =
             |key: u32| Write::store(Table::PROPOSALS, &key.to_string(), Expect::Any, &value);
         let refusal = keys.find_map(|key| writer.write(&store(key)).err());
-        assert!(matches!(refusal, Some(RegistryError::Full { .. })), "{refusal:?}");
+        assert_matches!(refusal, Some(RegistryError::Full { .. }));
     }
     site.refuses(ann, &deposit("2"), "full");
     site.done(ann, &["stop-firm", "BETA"]);

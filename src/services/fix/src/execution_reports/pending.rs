@@ -4,6 +4,7 @@
 //! A query waits until the exchange has answered the session's earlier requests, so that its answer
 //! includes their effects.
 
+use std::assert_matches;
 use std::sync::Arc;
 
 use rialto_broker::session::is_barrier;
@@ -102,7 +103,7 @@ impl ReportBuilder {
 
     /// Answers a query now, or as soon as it is due.
     pub(crate) fn add_query(&mut self, session: &Session, query: PendingRequest) {
-        assert!(matches!(query.request, Request::Query(_)), "other requests go to the exchange");
+        assert_matches!(query.request, Request::Query(_), "other requests go to the exchange");
         session.lock_state().add_request(query);
         self.querying.insert(session.index);
         self.answer_due_queries();

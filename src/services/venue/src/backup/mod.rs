@@ -382,7 +382,7 @@ fn has_gap(parts: impl Iterator<Item = (u64, u64)>, retained: &LogRange) -> bool
     parts.sort_unstable();
     let last = parts.last().map_or(0, |part| part.1);
     retained.beginning.next_sequence > last + 1
-        || parts.windows(2).any(|pair| pair[1].0 > pair[0].1 + 1)
+        || parts.array_windows().any(|&[(_, end), (next, _)]| next > end + 1)
 }
 
 /// Whether some events are neither in the log nor in the archive, but only in the reporter's

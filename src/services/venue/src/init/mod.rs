@@ -108,7 +108,7 @@ pub(crate) fn run(args: &Args) -> Result<(), Failure> {
     args.place.check_empty()?;
     let mut names: Vec<_> = args.staff.iter().map(|name| name.to_lowercase()).collect();
     names.sort();
-    if let Some([twice, _]) = names.windows(2).find(|pair| pair[0] == pair[1]) {
+    if let Some([twice, _]) = names.array_windows().find(|[name, next]| name == next) {
         return Err(format!("--staff has {twice} twice").into());
     }
     if args.applications.as_deref().and_then(rialto_config::venue::without_password).is_some() {

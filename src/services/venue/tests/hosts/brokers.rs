@@ -1,5 +1,6 @@
 //! Brokers follow the leader of a cluster, and keep their orders.
 
+use std::assert_matches;
 use std::io::{BufRead as _, BufReader, Write as _};
 use std::net::{SocketAddr, TcpListener, UdpSocket};
 use std::process::Stdio;
@@ -197,7 +198,7 @@ fn brokers_with_a_list_follow_the_leader_past_a_silent_and_a_dead_address() {
     for (mut broker, port) in brokers.into_iter().zip(["ALFA01", "ALFA02"]) {
         let _newer = Broker::log_in(&venue, port, Protocol::Soup, &hosts);
         let error = wait_for("the older session ends", || broker.client.receive(MOMENT).err());
-        assert!(matches!(error, ClientError::Closed), "{error}");
+        assert_matches!(error, ClientError::Closed, "{error}");
     }
 }
 

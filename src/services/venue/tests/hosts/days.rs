@@ -47,7 +47,7 @@ impl Clock {
     /// A market that trades every day from 08:00 to 20:00, with a new trading day at each border.
     fn market(&self, borders: &[u64], more: &str) -> String {
         let times = [&[8 * HOUR], borders, &[20 * HOUR]].concat();
-        let days: Vec<_> = times.windows(2).map(|day| day[0]..day[1]).collect();
+        let days: Vec<_> = times.array_windows().map(|&[start, end]| start..end).collect();
         self.market_of(&days, more)
     }
 

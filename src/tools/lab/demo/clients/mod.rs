@@ -56,8 +56,8 @@ pub(super) const FEED_PREFIX: &str = "feed ";
 /// # Errors
 /// The port, a session or a file has failed.
 pub fn run(args: &Args) -> io::Result<()> {
-    #[cfg(feature = "dpdk")]
-    return process::run(args).map_err(io::Error::other);
-    #[cfg(not(feature = "dpdk"))]
-    Err(io::Error::other(format!("{}: this build has no DPDK", args.device)))
+    cfg_select! {
+        feature = "dpdk" => process::run(args).map_err(io::Error::other),
+        _ => Err(io::Error::other(format!("{}: this build has no DPDK", args.device))),
+    }
 }

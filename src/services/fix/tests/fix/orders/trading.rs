@@ -1,5 +1,7 @@
 //! Orders from a broker to the exchange and back.
 
+use std::assert_matches;
+
 use rialto_harness::fix::now;
 
 use crate::Broker;
@@ -110,7 +112,7 @@ fn what_is_refused_has_its_reason() {
     assert_eq!(broker.receive().all([150, 39, 151]), ["I", "0", "100"]);
     broker.send("N", &[(66, "list"), (429, "1"), (82, "1"), (431, "3"), (83, "1"), (68, "0")]);
     let unsupported = broker.receive();
-    assert!(matches!(unsupported.get(35), "3" | "j"), "{unsupported:?}");
+    assert_matches!(unsupported.get(35), "3" | "j", "{unsupported:?}");
 }
 
 #[test]
