@@ -3,18 +3,19 @@
 //! repeat the orders that were not answered.
 
 use std::collections::BTreeMap;
-use std::net::SocketAddr;
 use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::mpsc::{Receiver, Sender, channel};
 use std::thread::{self, JoinHandle};
-use std::time::Duration;
 
-use rialto::client::{ClientError, Credentials, Incoming, SessionClient};
-use rialto::types::{Quantity, SessionId, Side, UserRefNum};
+use rialto::client::{ClientError, Credentials};
+use rialto::types::{Nanos, Quantity, Side, UserRefNum};
 use rialto::wire::ouch::{Cancel, Enter, Options, Outbound, Replace};
 use rialto_harness::{Node, Rng, SOON, order, price, wait_for};
+use rialto_traders::generator::{
+    Error, Flow, Generator, Heard, Idle, Load, Outbox, Pace, Sockets, StreamPosition, Turn,
+};
 
 use crate::replay::{port_stream, read_log};
 
@@ -22,6 +23,8 @@ use crate::replay::{port_stream, read_log};
 pub(crate) const PORTS: [&str; 4] = ["ALFA01", "ALFA02", "BETA01", "BETA02"];
 /// Maximum number of unanswered orders of a trader at a time.
 const WINDOW: usize = 32;
+/// The number of a trader's only session.
+const SESSION: usize = 0;
 
 /// Several traders at work.
 pub(crate) struct Traffic {
@@ -45,11 +48,9 @@ impl Traffic {
         let (tell, heard) = channel();
         let trade = |(port, number): (&'static str, u64)| {
             let random = Rng::new(seed.wrapping_mul(1_000).wrapping_add(number));
-            let credentials = nodes[0].site.credentials(port);
-            let addresses = nodes.iter().map(|node| node.site.order_entry).collect();
-            let trader = Trader::new(port, addresses, credentials, random);
-            let (stop, is_paused, tell) = (Arc::clone(&stop), Arc::clone(&is_paused), tell.clone());
-            thread::spawn(move || trader.trade(&stop, &is_paused, &tell))
+            let trader = Trader::new(port, nodes, random, tell.clone());
+            let (stop, is_paused) = (Arc::clone(&stop), Arc::clone(&is_paused));
+            thread::spawn(move || trader.trade(&stop, &is_paused))
         };
         let threads = PORTS.into_iter().zip(0..).map(trade).collect();
         Self { stop, is_paused, threads, heard }
@@ -86,183 +87,168 @@ impl Traffic {
 /// A trader.
 pub(crate) struct Trader {
     pub(crate) port: &'static str,
-    addresses: Vec<SocketAddr>,
     credentials: Credentials,
-    session: Option<SessionClient>,
-    /// The session id of the day, blank before the first login.
-    day: SessionId,
-    random: Rng,
-    /// Every message of the stream, in order.
-    pub(crate) stream: Vec<Vec<u8>>,
-    last_ref: u32,
-    /// Orders that were sent and not answered yet.
-    unanswered: BTreeMap<u32, Enter>,
+    generator: Generator<Sockets, Orders>,
+    is_connected: bool,
     /// Number of logins.
     pub(crate) logins: u32,
 }
 
+/// What a trader has sent and heard.
+struct Orders {
+    port: &'static str,
+    random: Rng,
+    /// Every message of the stream, in order.
+    stream: Vec<Vec<u8>>,
+    last_ref: u32,
+    /// Orders that were sent and not answered yet.
+    unanswered: BTreeMap<u32, Enter>,
+}
+
 impl Trader {
-    fn new(
-        port: &'static str,
-        addresses: Vec<SocketAddr>,
-        credentials: Credentials,
-        random: Rng,
-    ) -> Self {
-        Self {
-            port,
-            addresses,
-            credentials,
-            session: None,
-            day: SessionId::BLANK,
-            random,
-            stream: Vec::new(),
-            last_ref: 0,
-            unanswered: BTreeMap::new(),
-            logins: 0,
-        }
+    fn new(port: &'static str, nodes: &[Node], random: Rng, tell: Sender<()>) -> Self {
+        let sockets = Sockets::new(nodes.iter().map(|node| node.site.order_entry)).unwrap();
+        let mut generator = Generator::new(sockets, tell, Idle::Sleep);
+        let unanswered = BTreeMap::new();
+        generator.add(Orders { port, random, stream: Vec::new(), last_ref: 0, unanswered });
+        let credentials = nodes[0].site.credentials(port);
+        Self { port, credentials, generator, is_connected: false, logins: 0 }
     }
 
-    fn trade(mut self, stop: &AtomicBool, is_paused: &AtomicBool, tell: &Sender<()>) -> Self {
+    /// Every message that it has heard, in order.
+    pub(crate) fn stream(&self) -> &[Vec<u8>] {
+        &self.generator.flow(SESSION).stream
+    }
+
+    fn trade(mut self, stop: &AtomicBool, is_paused: &AtomicBool) -> Self {
         loop {
             let stopping = stop.load(Ordering::Relaxed);
-            if stopping && self.unanswered.is_empty() {
+            if stopping || is_paused.load(Ordering::Relaxed) {
+                self.generator.stop();
+            } else if self.generator.next_due().is_none() {
+                self.generator.follow(Load { window: WINDOW, ..Load::of(Pace::Full) });
+            }
+            if stopping && self.generator.in_flight() == 0 {
                 return self;
             }
-            let is_quiet = stopping || is_paused.load(Ordering::Relaxed);
-            let room = if is_quiet { 0 } else { WINDOW - self.unanswered.len() };
-            let worked = self.send(room).and_then(|()| self.hear(tell));
-            if let Err(error) = worked {
-                self.lost(&error);
-            }
-        }
-    }
-
-    /// Receives until the stream has `length` messages.
-    fn listen_until(&mut self, length: usize) {
-        let (tell, _) = channel();
-        while self.stream.len() < length {
-            // It has sent no heartbeats while the test read the log, so it may have timed out.
-            if let Err(error) = self.hear(&tell) {
-                self.lost(&error);
-            }
+            self.cycle();
         }
     }
 
     /// Receives everything that the event log has for this port now, and checks that the stream
     /// equals the log. A cancel sent last may add messages meanwhile.
     pub(crate) fn hears_its_stream(&mut self, events: &Path) {
-        self.listen_until(port_stream(&read_log(events), self.port).len());
+        let length = port_stream(&read_log(events), self.port).len();
+        // It has sent no heartbeats while the test read the log, so it may have to log in again.
+        while self.stream().len() < length {
+            self.cycle();
+        }
         let stream = port_stream(&read_log(events), self.port);
-        let heard = self.stream.as_slice();
-        assert!(stream.starts_with(heard), "{} heard something else than its stream", self.port);
+        assert!(stream.starts_with(self.stream()), "{} heard another stream", self.port);
     }
 
     /// A node closes connections when it is killed, or they are silent. Other errors fail.
-    fn lost(&mut self, error: &ClientError) {
-        let is_loss = matches!(error, ClientError::Closed | ClientError::Io { .. });
-        assert!(is_loss, "{}: {error}", self.port);
-        self.session = None;
-    }
-
-    fn session(&mut self) -> Result<&mut SessionClient, ClientError> {
-        if self.session.is_none() {
-            self.come_back()?;
+    fn cycle(&mut self) {
+        if !self.is_connected {
+            self.come_back();
         }
-        Ok(self.session.as_mut().expect("just made"))
+        match self.generator.cycle(Nanos::MAX) {
+            Ok(_) => {}
+            Err(Error::Session(ClientError::Closed | ClientError::Io { .. })) => {
+                self.is_connected = false;
+            }
+            Err(error) => panic!("{}: {error}", self.port),
+        }
     }
 
     /// Logs in again, requests the stream from a random message up to the next one, and repeats the
     /// unanswered orders. The exchange ignores those that it has already accepted; their answers
     /// are in the stream.
-    fn come_back(&mut self) -> Result<(), ClientError> {
-        let next = 1 + self.random.index(self.stream.len() + 1) as u64;
-        let mut addresses = self.addresses.iter().cycle();
-        let mut session = wait_for("the trader logs in", || {
-            match SessionClient::login(*addresses.next()?, self.credentials, self.day, next, SOON) {
-                Err(ClientError::Refused(reason)) => panic!("{}: {reason:?}", self.port),
+    fn come_back(&mut self) {
+        let Self { port, credentials, generator, .. } = self;
+        let known = generator.flow(SESSION).stream.len() as u64;
+        let sequence = generator.send(SESSION, |orders, _, _| orders.random.between(1, known + 1));
+        let from = StreamPosition { sequence, ..generator.position(SESSION) };
+        wait_for("the trader logs in", || {
+            match generator.log_in(SESSION, *credentials, from, SOON) {
+                Err(Error::Session(ClientError::Refused(reason))) => panic!("{port}: {reason:?}"),
+                Err(Error::Answer(why)) => panic!("{port}: {why}"),
                 result => result.ok(),
             }
         });
-        assert_eq!(session.next_sequence(), next);
-        self.day = session.session();
-        for order in self.unanswered.values() {
-            session.enter(order, &Options::default())?;
-        }
-        session.flush()?;
+        generator.send(SESSION, |orders, out, _| {
+            for order in orders.unanswered.values() {
+                out.enter(order, &Options::default());
+            }
+        });
         self.logins += 1;
-        self.session = Some(session);
-        Ok(())
+        self.is_connected = true;
+    }
+}
+
+impl Orders {
+    fn below(&mut self, end: u32) -> u32 {
+        self.random.below(end.into()).try_into().unwrap()
     }
 
-    fn send(&mut self, room: usize) -> Result<(), ClientError> {
-        for _ in 0..room {
-            let number = self.last_ref + 1;
-            let side = if self.random.index(2) == 0 { Side::Buy } else { Side::Sell };
-            let symbol = ["ACME", "GLOBX", "INITECH"][self.random.index(3)];
-            let quantity = u32::try_from(1 + self.random.index(300)).unwrap();
-            let at = format!("25.{:02}", self.random.index(20));
-            let order = Enter { user_ref_num: number.into(), ..order(side, quantity, symbol, &at) };
-            let cancel = (self.random.index(2) == 0).then(|| {
-                // One of the last orders, in whatever state it is.
-                let back = u32::try_from(self.random.index(40)).unwrap();
-                Cancel::new(UserRefNum(number.saturating_sub(back)), Quantity::ZERO)
-            });
-            let replace = (self.random.index(3) == 0).then(|| {
-                let back = u32::try_from(self.random.index(20)).unwrap();
-                let (original, new) = (number.saturating_sub(back), number + 1);
-                let quantity = u32::try_from(1 + self.random.index(300)).unwrap();
-                let at = price(&format!("25.{:02}", self.random.index(20)));
-                Replace::new(UserRefNum(original), UserRefNum(new), Quantity(quantity), at)
-            });
-            // Log in before this order is added, because a login sends all unanswered orders.
-            self.session()?;
-            self.last_ref = number;
-            self.unanswered.insert(number, order);
-            let session = self.session()?;
-            session.enter(&order, &Options::default())?;
-            // Replaces and cancels may get no answer, so they are not waited for.
-            if let Some(replace) = replace {
-                session.replace(&replace, &Options::default())?;
-                self.last_ref += 1;
-            }
-            let session = self.session()?;
-            if let Some(cancel) = cancel {
-                session.cancel(&cancel, &Options::default())?;
-            }
-        }
-        Ok(())
-    }
-
-    /// Processes the received messages, and waits briefly if there are none.
-    fn hear(&mut self, tell: &Sender<()>) -> Result<(), ClientError> {
-        let mut wait = Duration::from_millis(1);
-        loop {
-            let session = self.session()?;
-            let expected = session.next_sequence();
-            let (sequence, message) = match session.receive(wait)? {
-                None => return Ok(()),
-                Some(Incoming::EndOfSession) => panic!("nobody ended the day"),
-                Some(Incoming::Message { sequence, message }) => (sequence, message.to_vec()),
-            };
-            assert_eq!(sequence, expected);
-            let known = self.stream.get(usize::try_from(sequence).unwrap() - 1);
-            if let Some(known) = known {
-                assert!(*known == message, "{}: another message {sequence}", self.port);
-                continue;
-            }
-            match Outbound::parse(&message).unwrap() {
-                Outbound::Accepted(accepted, _) => self.answered(accepted.user_ref_num.get()),
-                Outbound::Rejected(rejected, _) => self.answered(rejected.user_ref_num.get()),
-                _ => {}
-            }
-            self.stream.push(message);
-            let _ = tell.send(());
-            wait = Duration::ZERO;
-        }
+    fn price_text(&mut self) -> String {
+        format!("25.{:02}", self.below(20))
     }
 
     fn answered(&mut self, number: u32) {
         let order = self.unanswered.remove(&number);
         assert!(order.is_some(), "{}: a second answer to order {number}", self.port);
+    }
+}
+
+impl Flow for Orders {
+    /// Gets an item for each new message.
+    type Tally = Sender<()>;
+
+    /// An order. With some come a replace and a cancel of one of the last orders, in whatever state
+    /// it is. These may get no answer, so they are not waited for.
+    fn send(&mut self, _: Turn, out: &mut Outbox, _: &mut Self::Tally) {
+        self.last_ref += 1;
+        let number = self.last_ref;
+        let side = self.random.pick(&[Side::Buy, Side::Sell]);
+        let symbol = self.random.pick(&["ACME", "GLOBX", "INITECH"]);
+        let terms = order(side, 1 + self.below(300), symbol, &self.price_text());
+        let order = Enter { user_ref_num: number.into(), ..terms };
+        self.unanswered.insert(number, order);
+        out.enter(&order, &Options::default());
+        if self.below(3) == 0 {
+            self.last_ref += 1;
+            let original = UserRefNum(number.saturating_sub(self.below(20)));
+            let quantity = Quantity(1 + self.below(300));
+            let at = price(&self.price_text());
+            let replace = Replace::new(original, UserRefNum(self.last_ref), quantity, at);
+            out.replace(&replace, &Options::default());
+        }
+        if self.below(2) == 0 {
+            let original = UserRefNum(number.saturating_sub(self.below(40)));
+            out.cancel(&Cancel::new(original, Quantity::ZERO), &Options::default());
+        }
+    }
+
+    fn hear(&mut self, heard: Heard<'_>, tell: &mut Self::Tally) -> Result<(), Error> {
+        let Heard { message, sequence, .. } = heard;
+        let index = usize::try_from(sequence).unwrap() - 1;
+        if let Some(known) = self.stream.get(index) {
+            assert!(known == message, "{}: another message {sequence}", self.port);
+            return Ok(());
+        }
+        assert_eq!(index, self.stream.len(), "{}: a gap in the stream", self.port);
+        match Outbound::parse(message).unwrap() {
+            Outbound::Accepted(accepted, _) => self.answered(accepted.user_ref_num.get()),
+            Outbound::Rejected(rejected, _) => self.answered(rejected.user_ref_num.get()),
+            _ => {}
+        }
+        self.stream.push(message.to_vec());
+        let _no_longer_counted = tell.send(());
+        Ok(())
+    }
+
+    fn in_flight(&self) -> usize {
+        self.unanswered.len()
     }
 }

@@ -74,7 +74,7 @@ pub(crate) fn told_once(trader: &Trader, events: &FrameList) -> Result<(), Strin
             *entry = (entry.0 + 1, message.order_ref.get());
         }
     }
-    for message in &trader.stream {
+    for message in trader.stream() {
         if let Ok(Outbound::Accepted(told, _)) = Outbound::parse(message) {
             let found = accepted.get(&told.user_ref_num.get());
             if found != Some(&(1, told.order_ref.get())) {

@@ -144,7 +144,7 @@ fn after_sigkill_no_process_or_socket_remains_and_the_next_demo_removes_the_logs
     assert!(has_socket());
 
     let outer = demo.started.process.id();
-    let all = family(outer);
+    let all = family(outer).split_off(1);
     assert_eq!(all.len(), 4, "the inner process, the node, the clients and the page's server");
     // Without its inner process, the outer one would remove the logs itself.
     rialto_harness::process::suspend(outer);

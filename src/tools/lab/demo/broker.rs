@@ -8,17 +8,18 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
-use rialto_client::{ClientError, Credentials, Incoming, SessionClient};
+use rialto_client::{ClientError, Credentials};
 use rialto_config::ConfigError;
 use rialto_config::secrets::PortSecrets;
 use rialto_local::demo_market::{DemoMarket, instruments_in};
 use rialto_local::{QUOTE, TRADERS};
-use rialto_protocol::types::{PortName, SessionId, Symbol};
-use rialto_protocol::wire::ouch::{MassCancel, Options, OuchError, Outbound, REQUEST_BYTES_MAX};
+use rialto_protocol::types::{Nanos, PortName};
 use rialto_protocol::wire::soup::LoginReject;
-use rialto_traders::{Desk, Entry, Instrument, Schedule, Tally, Trader};
+use rialto_runtime::agent::steady_time;
+use rialto_traders::generator::{self, Generator, Idle, Load, Sockets, StreamPosition, duration};
+use rialto_traders::{Desk, Instrument, Tally, Trader};
 
 use super::report;
 
@@ -87,16 +88,16 @@ pub(super) const GO: &str = "go";
 pub(super) const READY: &str = "ready";
 
 const LOGIN_MAX: Duration = Duration::from_secs(10);
-const SECOND: Duration = Duration::from_secs(1);
-/// Orders sent between two polls for answers, and messages taken between two orders.
+/// The orders that are sent between two polls for answers.
 const BURST_MAX: u64 = 32;
-const HEARD_MAX: usize = 256;
 /// After the last order, the time for which nothing must come before we leave, and the most we
 /// stay.
-const QUIET: Duration = Duration::from_millis(300);
-const STAY_MAX: Duration = Duration::from_secs(5);
-/// The longest time between two checks of what standard input has told the broker.
-const TOLD_INTERVAL: Duration = Duration::from_millis(50);
+const QUIET: Nanos = Nanos::from_millis(300);
+const STAY_MAX: Nanos = Nanos::from_secs(5);
+/// The interval at which a broker looks for the line that tells it to begin.
+const GO_INTERVAL: Nanos = Nanos::from_millis(1);
+/// The number of the broker's only session.
+const SESSION: usize = 0;
 
 /// Logs in, says "ready", waits for a line on standard input, trades, and logs out. The end of
 /// standard input ends it early.
@@ -104,50 +105,44 @@ const TOLD_INTERVAL: Duration = Duration::from_millis(50);
 /// # Errors
 /// [`BrokerError`].
 pub fn run(args: &Args) -> Result<(), BrokerError> {
-    let credentials = credentials(args)?;
-    let to = args.connect.into();
-    let log_in = || SessionClient::login(to, credentials, SessionId::BLANK, 0, LOGIN_MAX);
     let instruments = match &args.market {
         Some(file) => instruments_in(file)?,
         None => args.trading.market().instruments(),
     };
-    let trader = args.trading.trader(args.broker, instruments);
-    let told = listen();
-    let await_day = || loop {
-        thread::sleep(QUIET);
-        if told.stop.load(Ordering::Relaxed) {
-            break None;
-        }
-        if let Ok(session) = log_in() {
-            break Some(session);
-        }
-    };
-    let session = match log_in() {
+    let sockets = Sockets::new([args.connect.into()]).map_err(generator::Error::Io)?;
+    let mut generator = Generator::new(sockets, Tally::default(), Idle::Sleep);
+    generator.add(Desk::new(args.trading.trader(args.broker, instruments)));
+    let mut broker = Broker { args, credentials: credentials(args)?, generator, told: listen() };
+    match broker.log_in() {
         // The market's calendar has no open day now.
-        Err(ClientError::Refused(LoginReject::SessionNotAvailable)) if args.market.is_some() => {
-            say(READY).map(|()| await_day())?
+        Err(generator::Error::Session(ClientError::Refused(LoginReject::SessionNotAvailable)))
+            if args.market.is_some() =>
+        {
+            say(READY)?;
+            if !broker.await_day() {
+                return Ok(());
+            }
         }
-        session => Some(session?),
-    };
-    let Some(session) = session else { return Ok(()) };
-    let mut broker = TradingSession::new(session, trader);
-    let mut outcome = if args.returns { broker.quote(args) } else { Ok(()) };
-    say(READY)?;
-    while outcome.is_ok() && !told.go.load(Ordering::Relaxed) && !told.stop.load(Ordering::Relaxed)
-    {
-        outcome = broker.hear(Duration::from_millis(1)).map(drop);
+        logged_in => logged_in?,
     }
-    broker.start = Instant::now();
-    let Trading { rate, duration, brokers, .. } = args.trading;
-    let schedule = Schedule::new(rate, duration).share(args.broker, brokers);
-    while let Err(error) = outcome.and_then(|()| broker.trade(args, schedule.clone(), &told)) {
+    broker.generator.send(SESSION, |desk, _, _| desk.start_clock());
+    let mut outcome = if args.returns { broker.quote() } else { Ok(()) };
+    say(READY)?;
+    outcome = outcome.and_then(|()| broker.await_go());
+    while let Err(error) = outcome.and_then(|()| broker.trade()) {
         if !args.returns {
             return Err(error);
         }
-        let Some(session) = await_day() else { return Ok(()) };
-        outcome = broker.resume(session).and_then(|()| broker.quote(args));
+        broker.generator.stop();
+        if !broker.await_day() {
+            return Ok(());
+        }
+        broker.generator.send(SESSION, |desk, out, _| desk.resume(out));
+        outcome = broker.quote();
     }
-    broker.leave()
+    // The orders that rest stay where they are.
+    broker.report()?;
+    Ok(broker.generator.log_out(SESSION)?)
 }
 
 fn credentials(args: &Args) -> Result<Credentials, BrokerError> {
@@ -158,150 +153,98 @@ fn credentials(args: &Args) -> Result<Credentials, BrokerError> {
     known.ok_or_else(|| BrokerError::NoSecret { path: args.trading.secrets.clone(), port })
 }
 
-struct TradingSession {
-    session: SessionClient,
-    desk: Desk,
-    /// The counts since the last report.
-    tally: Tally,
-    start: Instant,
-    last_heard: Duration,
-    next_report: Duration,
+struct Broker<'a> {
+    args: &'a Args,
+    credentials: Credentials,
+    /// Its tally has the counts since the last report.
+    generator: Generator<Sockets, Desk>,
+    told: Arc<Told>,
 }
 
-impl TradingSession {
-    fn new(session: SessionClient, trader: Trader) -> Self {
-        Self {
-            session,
-            desk: Desk::new(trader),
-            tally: Tally::default(),
-            start: Instant::now(),
-            last_heard: Duration::ZERO,
-            next_report: SECOND,
+impl Broker<'_> {
+    fn log_in(&mut self) -> Result<(), generator::Error> {
+        self.generator.log_in(SESSION, self.credentials, StreamPosition::NEXT, LOGIN_MAX)
+    }
+
+    /// Logs in as soon as it can. Returns `false` if it is told to stop before.
+    fn await_day(&mut self) -> bool {
+        loop {
+            thread::sleep(duration(QUIET));
+            if self.must_stop() {
+                return false;
+            }
+            if self.log_in().is_ok() {
+                return true;
+            }
         }
     }
 
-    /// Cancels whatever the last session has left, and begins anew at the present prices.
-    fn resume(&mut self, session: SessionClient) -> Result<(), BrokerError> {
-        let number = self.desk.trader.forget(self.start.elapsed());
-        (self.session, self.start, self.desk.unanswered) = (session, Instant::now(), 0);
-        (self.last_heard, self.next_report) = (Duration::ZERO, SECOND);
-        let mut message = [0; REQUEST_BYTES_MAX];
-        let size = MassCancel::new(number, Symbol::BLANK).emit(&Options::default(), &mut message);
-        Ok(self.session.send(&message[..size])?)
+    fn must_stop(&self) -> bool {
+        self.told.stop.load(Ordering::Relaxed)
+    }
+
+    fn await_go(&mut self) -> Result<(), BrokerError> {
+        while !self.told.go.load(Ordering::Relaxed) && !self.must_stop() {
+            self.generator.cycle(GO_INTERVAL)?;
+        }
+        self.generator.send(SESSION, |desk, _, _| desk.start_clock());
+        Ok(())
     }
 
     /// Enters the missing opening quotes whatever the rate, and waits for their answers.
-    fn quote(&mut self, args: &Args) -> Result<(), BrokerError> {
+    fn quote(&mut self) -> Result<(), BrokerError> {
         // An order that a closed market has yet to reject would count as a quote.
-        self.await_answers()?;
-        let elapsed = self.start.elapsed();
-        let quotes = self.desk.trader.opening_quotes(args.broker, args.trading.brokers, elapsed);
-        for orders in quotes.chunks(HEARD_MAX) {
-            for order in orders {
-                self.session.enter(&order.message(), &Options::default())?;
-                self.desk.unanswered += 1;
-            }
-            self.session.flush()?;
-            self.await_answers()?;
-        }
-        Ok(())
+        self.generator.cycle(Nanos::ZERO)?;
+        self.generator.await_answers(LOGIN_MAX)?;
+        let Args { broker, trading, .. } = self.args;
+        self.generator.send(SESSION, |desk, out, _| desk.quote(*broker, trading.brokers, out));
+        Ok(self.generator.await_answers(LOGIN_MAX)?)
     }
 
-    /// Takes the messages that have arrived, and waits until every order has its answer.
-    fn await_answers(&mut self) -> Result<(), BrokerError> {
-        while self.hear(Duration::ZERO)? == HEARD_MAX {}
-        let began = Instant::now();
-        while self.desk.unanswered > 0 && began.elapsed() < LOGIN_MAX {
-            self.hear(SECOND)?;
-        }
-        Ok(())
-    }
-
-    fn trade(
-        &mut self,
-        args: &Args,
-        mut schedule: Schedule,
-        told: &Told,
-    ) -> Result<(), BrokerError> {
-        let mut ending = None;
+    /// Enters its share of the orders, and waits until the market is quiet.
+    fn trade(&mut self) -> Result<(), BrokerError> {
+        let Trading { rate, duration, brokers, .. } = self.args.trading;
+        let all = u64::from(rate) * u64::from(duration);
+        let own = all / brokers + u64::from(self.args.broker < all % brokers);
+        self.generator.follow(Load { burst_max: BURST_MAX, ..Desk::load(own, duration) });
+        let mut now = steady_time();
+        let mut next_report = now.after(Nanos::SECOND);
+        let mut traded_until = now;
+        let mut last_heard = now;
         loop {
             // The flag is cleared last, so that the request outlives a lost session.
-            if told.quote.load(Ordering::Relaxed) {
-                self.quote(args)?;
-                told.quote.store(false, Ordering::Relaxed);
+            if self.told.quote.load(Ordering::Relaxed) {
+                self.quote()?;
+                self.told.quote.store(false, Ordering::Relaxed);
                 say(QUOTE)?;
             }
-            let elapsed = self.start.elapsed();
-            if ending.is_none() && (schedule.is_over(elapsed) || told.stop.load(Ordering::Relaxed))
-            {
-                ending = Some(elapsed);
+            if self.must_stop() {
+                self.generator.stop();
             }
-            match ending {
-                None => self.enter_due(&mut schedule, elapsed)?,
-                Some(since) => {
-                    let quiet = elapsed.saturating_sub(self.last_heard.max(since)) > QUIET;
-                    let answered = self.desk.unanswered == 0;
-                    if (quiet && answered) || elapsed.saturating_sub(since) > STAY_MAX {
-                        return Ok(());
-                    }
-                }
+            let cycle = self.generator.cycle(next_report.since(now))?;
+            self.generator.tally.counts.skipped += cycle.skipped;
+            now = steady_time();
+            if cycle.heard > 0 {
+                last_heard = now;
             }
-            if elapsed >= self.next_report {
-                self.next_report += SECOND;
+            if cycle.sent > 0 || self.generator.next_due().is_some() {
+                traded_until = now;
+            }
+            let is_quiet = now.since(last_heard.max(traded_until)) > QUIET;
+            if (is_quiet && self.generator.in_flight() == 0) || now.since(traded_until) > STAY_MAX {
+                return Ok(());
+            }
+            if now >= next_report {
+                next_report = next_report.after(Nanos::SECOND);
                 self.report()?;
             }
-            let next = self.next_report.saturating_sub(elapsed);
-            let next = match ending {
-                None => next.min(schedule.until_next(self.start.elapsed())).min(TOLD_INTERVAL),
-                Some(_) => next.min(QUIET),
-            };
-            self.hear(next)?;
         }
-    }
-
-    /// Enters a burst of the orders that are due.
-    fn enter_due(&mut self, schedule: &mut Schedule, elapsed: Duration) -> Result<(), BrokerError> {
-        self.tally.counts.skipped += schedule.skip_overdue(elapsed);
-        let entered = schedule.backlog(elapsed).min(BURST_MAX).min(self.desk.room());
-        let none = Options::default();
-        for _ in 0..entered {
-            let Entry { order, cancel } = self.desk.enter(self.start.elapsed(), &mut self.tally);
-            self.session.enter(&order.message(), &none)?;
-            if let Some(cancel) = cancel {
-                self.session.cancel(&cancel, &none)?;
-            }
-        }
-        schedule.advance(entered);
-        Ok(self.session.flush()?)
-    }
-
-    /// Takes what has come; waits up to `limit` for something to come. Returns the number of
-    /// messages, which is at most [`HEARD_MAX`].
-    fn hear(&mut self, limit: Duration) -> Result<usize, BrokerError> {
-        let mut wait = limit;
-        for heard in 0..HEARD_MAX {
-            let Some(incoming) = self.session.receive(wait)? else { return Ok(heard) };
-            let Incoming::Message { message, .. } = incoming else {
-                return Err(BrokerError::EndOfSession);
-            };
-            let elapsed = self.start.elapsed();
-            self.desk.take(Outbound::parse(message)?, elapsed, &mut self.tally);
-            self.last_heard = elapsed;
-            wait = Duration::ZERO;
-        }
-        Ok(HEARD_MAX)
     }
 
     fn report(&mut self) -> Result<(), BrokerError> {
-        say(&report::line(&self.tally))?;
-        self.tally.clear();
+        say(&report::line(&self.generator.tally))?;
+        self.generator.tally.clear();
         Ok(())
-    }
-
-    /// Logs out; the orders that rest stay where they are.
-    fn leave(mut self) -> Result<(), BrokerError> {
-        self.report()?;
-        Ok(self.session.logout()?)
     }
 }
 
@@ -341,7 +284,7 @@ pub(super) fn say(line: &str) -> io::Result<()> {
 pub enum BrokerError {
     /// The login or the session failed.
     #[error(transparent)]
-    Client(#[from] ClientError),
+    Session(#[from] generator::Error),
     /// The file of secrets cannot be read.
     #[error(transparent)]
     Secrets(#[from] ConfigError),
@@ -353,12 +296,6 @@ pub enum BrokerError {
         /// The broker's port.
         port: PortName,
     },
-    /// The received bytes are not OUCH.
-    #[error("the exchange sent {0}")]
-    Ouch(#[from] OuchError),
-    /// The exchange has ended its day.
-    #[error("the exchange ended the session")]
-    EndOfSession,
     /// The demo no longer reads the output.
     #[error("standard output: {0}")]
     Output(#[from] io::Error),

@@ -9,8 +9,13 @@ use std::time::{Duration, Instant};
 
 use rialto_client::{ClientError, Credentials, Incoming, SessionClient};
 use rialto_config::secrets::PortSecrets;
-use rialto_protocol::types::{Price, Quantity, SessionId, Side, Symbol, TimeInForce, UserRefNum};
+use rialto_protocol::types::{
+    Nanos, Price, Quantity, SessionId, Side, Symbol, TimeInForce, UserRefNum,
+};
 use rialto_protocol::wire::ouch::{Enter, Options, Outbound};
+use rialto_traders::generator::{
+    self, Flow, Generator, Heard, Idle, Load, Outbox, Pace, Sockets, Turn,
+};
 
 use crate::LabError;
 use crate::network::credentials;
@@ -23,7 +28,10 @@ const CONNECT_MAX: Duration = Duration::from_millis(250);
 const ANSWER_MAX: Duration = Duration::from_secs(2);
 /// Pause between two attempts to connect.
 const RETRY: Duration = Duration::from_millis(2);
-const POLL_INTERVAL: Duration = Duration::from_millis(1);
+/// A broker that was delayed makes up for at most this much of its schedule.
+const CATCH_UP_MAX: Nanos = Nanos::from_millis(10);
+/// The number of the broker's only session.
+const SESSION: usize = 0;
 /// A replay is complete after this much silence.
 const REPLAYED: Duration = Duration::from_secs(1);
 /// Time limit for the remaining acknowledgements when the drill ends.
@@ -59,14 +67,16 @@ pub(crate) struct Traded {
     pub(crate) connections: usize,
 }
 
-/// A broker's position in its orders and in the messages it receives.
-struct State {
-    session: SessionId,
-    /// The number of the stream's next message.
-    next_sequence: u64,
-    next_order: u32,
+/// A broker's orders.
+struct Orders<'a> {
+    plan: &'a BrokerPlan,
+    next: u32,
+    /// When each unanswered order was last sent.
     waiting: BTreeMap<u32, Instant>,
-    traded: Traded,
+    /// The first new order on this connection, until it or a later one is answered.
+    first_new: Option<u32>,
+    /// Gets the time of that answer.
+    back: &'a Sender<Instant>,
 }
 
 impl BrokerPlan {
@@ -86,84 +96,64 @@ impl BrokerPlan {
 
     /// Trades until `stop` is set and all orders are acknowledged. Sends to `back` the time when
     /// the first new order on each new connection is acknowledged.
-    pub(crate) fn trade(&self, stop: &AtomicBool, back: &Sender<Instant>) -> Traded {
-        let mut state = State::new();
+    pub(crate) fn trade(
+        &self,
+        stop: &AtomicBool,
+        back: &Sender<Instant>,
+    ) -> Result<Traded, LabError> {
+        let sockets = Sockets::new([ORDER_ENTRY.into()])?;
+        let mut generator = Generator::new(sockets, Traded::default(), Idle::Sleep);
+        generator.add(Orders {
+            plan: self,
+            next: 1,
+            waiting: BTreeMap::new(),
+            first_new: None,
+            back,
+        });
         let mut ended_by = None;
         loop {
             if stop.load(Ordering::Relaxed) {
                 let end = *ended_by.get_or_insert_with(|| Instant::now() + END_MAX);
-                if state.waiting.is_empty() || Instant::now() > end {
-                    return state.traded;
+                if generator.in_flight() == 0 || Instant::now() > end {
+                    return Ok(generator.tally);
                 }
             }
-            if let Some(client) = self.connect(&state) {
-                // However the connection ended, the next one continues from `state`.
-                let _ended = self.trade_on(client, &mut state, stop, back);
-            } else {
-                thread::sleep(RETRY);
+            let position = generator.position(SESSION);
+            match generator.log_in(SESSION, self.credentials, position, CONNECT_MAX) {
+                // However the connection ends, the next one continues from there.
+                Ok(()) => {
+                    let _ended = self.trade_while_connected(&mut generator, stop);
+                    generator.send(SESSION, |orders, _, _| orders.first_new = None);
+                }
+                Err(_) => thread::sleep(RETRY),
             }
         }
     }
 
-    fn connect(&self, state: &State) -> Option<SessionClient> {
-        let (session, next) = (state.session, state.next_sequence);
-        let address = ORDER_ENTRY.into();
-        SessionClient::login(address, self.credentials, session, next, CONNECT_MAX).ok()
-    }
-
-    fn trade_on(
+    fn trade_while_connected(
         &self,
-        mut client: SessionClient,
-        state: &mut State,
+        generator: &mut Generator<Sockets, Orders<'_>>,
         stop: &AtomicBool,
-        back: &Sender<Instant>,
-    ) -> Result<(), ClientError> {
-        state.session = client.session();
-        let first_new = state.next_order;
-        let mut is_back = false;
-        for (number, since) in &mut state.waiting {
-            client.enter(&self.order(*number), &Options::default())?;
-            *since = Instant::now();
-        }
-        client.flush()?;
-        let (window, interval) = (self.window(), Duration::from_secs(1) / self.rate);
-        let mut next_at = Instant::now();
+    ) -> Result<(), generator::Error> {
+        generator.send(SESSION, |orders, out, _| orders.send_again(out));
+        generator.follow(Load {
+            window: (self.rate * WINDOW_SECONDS) as usize,
+            lateness_max: CATCH_UP_MAX,
+            ..Load::of(Pace::even(self.rate.into()))
+        });
         loop {
-            let now = Instant::now();
             if stop.load(Ordering::Relaxed) {
-                if state.waiting.is_empty() {
+                generator.stop();
+                if generator.in_flight() == 0 {
                     return Ok(());
                 }
-            } else if now >= next_at && state.waiting.len() < window {
-                client.enter(&self.order(state.next_order), &Options::default())?;
-                client.flush()?;
-                state.waiting.insert(state.next_order, now);
-                state.next_order += 1;
-                next_at = now.max(next_at + interval);
             }
-            let wait = next_at.saturating_duration_since(now).min(POLL_INTERVAL);
-            match client.receive(wait)? {
-                None => {}
-                Some(Incoming::EndOfSession) => return Ok(()),
-                Some(Incoming::Message { sequence, message }) => {
-                    state.next_sequence = sequence + 1;
-                    let answered = state.hear(message);
-                    if answered.is_some_and(|number| number >= first_new) && !is_back {
-                        is_back = true;
-                        state.traded.connections += 1;
-                        let _nobody_listens = back.send(Instant::now());
-                    }
-                }
-            }
-            let oldest = state.waiting.values().next();
+            generator.cycle(Nanos::MAX)?;
+            let oldest = generator.flow(SESSION).waiting.values().next();
             if oldest.is_some_and(|since| since.elapsed() > ANSWER_MAX) {
-                return Ok(());
+                return Err(generator::Error::Silent(ANSWER_MAX));
             }
         }
-    }
-
-    fn window(&self) -> usize {
-        (self.rate * WINDOW_SECONDS) as usize
     }
 
     fn order(&self, number: u32) -> Enter {
@@ -181,38 +171,61 @@ impl BrokerPlan {
     }
 }
 
-impl State {
-    fn new() -> Self {
-        let (waiting, traded) = Default::default();
-        Self { session: SessionId::BLANK, next_sequence: 1, next_order: 1, waiting, traded }
+impl Orders<'_> {
+    /// Begins a new connection with the unanswered orders.
+    fn send_again(&mut self, out: &mut Outbox) {
+        self.first_new = Some(self.next);
+        for (number, since) in &mut self.waiting {
+            out.enter(&self.plan.order(*number), &Options::default());
+            *since = Instant::now();
+        }
+    }
+}
+
+impl Flow for Orders<'_> {
+    type Tally = Traded;
+
+    fn send(&mut self, _: Turn, out: &mut Outbox, _: &mut Traded) {
+        out.enter(&self.plan.order(self.next), &Options::default());
+        self.waiting.insert(self.next, Instant::now());
+        self.next += 1;
     }
 
-    /// Returns the number of the order that `message` answers, if any.
-    fn hear(&mut self, message: &[u8]) -> Option<u32> {
-        let number = match Outbound::parse(message).ok()? {
+    fn hear(&mut self, heard: Heard<'_>, traded: &mut Traded) -> Result<(), generator::Error> {
+        let number = match Outbound::parse(heard.message)? {
             Outbound::Accepted(accepted, _) => {
                 let number = u32::from(accepted.user_ref_num);
-                self.traded.acknowledged.insert(number);
+                traded.acknowledged.insert(number);
                 number
             }
             Outbound::Rejected(rejected, _) => {
-                self.traded.rejected += 1;
+                traded.rejected += 1;
                 u32::from(rejected.user_ref_num)
             }
-            _ => return None,
+            _ => return Ok(()),
         };
         self.waiting.remove(&number);
-        Some(number)
+        if self.first_new.take_if(|first| number >= *first).is_some() {
+            traded.connections += 1;
+            let _nobody_listens = self.back.send(Instant::now());
+        }
+        Ok(())
+    }
+
+    fn in_flight(&self) -> usize {
+        self.waiting.len()
     }
 }
 
 /// Reads all messages of a broker's day, and returns how often each of its orders was accepted.
 pub(crate) fn heard_of(broker: &BrokerPlan) -> Result<BTreeMap<u32, u32>, LabError> {
-    let state = State::new();
+    let address = ORDER_ENTRY.into();
+    let log_in =
+        || SessionClient::login(address, broker.credentials, SessionId::BLANK, 1, CONNECT_MAX);
     let given_up = Instant::now() + END_MAX;
     // On a busy machine one more election can end this connection too.
     loop {
-        match broker.connect(&state).ok_or(ClientError::Closed).and_then(acceptances) {
+        match log_in().and_then(acceptances) {
             Err(_) if Instant::now() < given_up => thread::sleep(RETRY),
             told => return Ok(told?),
         }

@@ -16,7 +16,7 @@ use rialto_local::children::Said;
 
 use super::Args;
 use super::aeron_feed::{self, AeronSubscriber};
-use super::broker::{BrokerPlan, Traded, heard_of};
+use super::broker::{BrokerPlan, heard_of};
 use super::fault::Fault;
 use super::outcome::Outcome;
 use crate::network::cluster::{Cluster, SOON, slow};
@@ -78,7 +78,7 @@ impl Drill {
         let brokers: Vec<BrokerPlan> = (0..args.brokers)
             .map(|number| BrokerPlan::new(number, args.brokers, args.rate, &secrets))
             .collect::<Result<_, _>>()?;
-        let trading: Vec<JoinHandle<Traded>> = brokers
+        let trading: Vec<_> = brokers
             .iter()
             .map(|broker| {
                 let (broker, stop, back) = (broker.clone(), Arc::clone(&stop), back.clone());
@@ -109,7 +109,7 @@ impl Drill {
         let traded: Vec<_> = trading
             .into_iter()
             .map(|thread| thread.join().expect("a broker does not panic"))
-            .collect();
+            .collect::<Result<_, _>>()?;
         let (mut lost, mut doubled) = (0, 0);
         for (broker, traded) in brokers.iter().zip(&traded) {
             let told = heard_of(broker)?;

@@ -19,6 +19,10 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::thread;
 use std::time::Duration;
 
+use rialto_protocol::types::Nanos;
+use rialto_runtime::agent::steady_time;
+use rialto_traders::generator::{self, Load, Schedule};
+
 use self::rest::Key;
 use crate::hosts::{HOSTS, HostFiles};
 use crate::market::{self, COPY, FIX, OUCH, Party};
@@ -179,11 +183,18 @@ struct Pace {
     script: Script,
     sent: Time,
     is_answered: bool,
+    /// The rate of steady orders, and their schedule.
+    steady: Option<(u64, Schedule)>,
 }
 
 impl Pace {
     fn new(shared: &Shared, party: Party) -> Self {
-        Self { script: Script::new(shared.seed, party.name), sent: 0, is_answered: true }
+        Self {
+            script: Script::new(shared.seed, party.name),
+            sent: 0,
+            is_answered: true,
+            steady: None,
+        }
     }
 
     fn due(&mut self, shared: &Shared) -> Vec<Step> {
@@ -198,14 +209,26 @@ impl Pace {
     /// Instead of bursts: the orders that are due at `rate` a second. Those that fall into an
     /// outage, or exceed two seconds of `unanswered` orders, are skipped.
     fn due_at(&mut self, shared: &Shared, rate: u64, unanswered: usize) -> Vec<Step> {
-        let to = now();
-        let from = self.sent.max(to - BURST_MS);
-        self.sent = to;
-        if !shared.sends() || unanswered as u64 >= 2 * rate {
-            return Vec::new();
-        }
+        let window = usize::try_from(2 * rate).unwrap_or(usize::MAX);
         let rate = rate.div_ceil(shared.throttle().into());
-        (from * rate / 1_000..to * rate / 1_000).map(|_| self.script.matching_order()).collect()
+        let now = steady_time();
+        self.steady.take_if(|(scheduled, _)| *scheduled != rate);
+        let (_, schedule) = self.steady.get_or_insert_with(|| {
+            let lateness_max = Nanos::from_millis(BURST_MS);
+            (
+                rate,
+                Schedule::new(Load { lateness_max, ..Load::of(generator::Pace::even(rate)) }, now),
+            )
+        });
+        schedule.skip_late(now);
+        let mut orders = Vec::new();
+        while schedule.due_at(now).is_some() {
+            schedule.advance(now);
+            if shared.sends() && unanswered < window {
+                orders.push(self.script.matching_order());
+            }
+        }
+        orders
     }
 }
 

@@ -9,19 +9,16 @@ use rialto_config::secrets::PortSecrets;
 use rialto_local::demo_market::DemoMarket;
 use rialto_protocol::types::Nanos;
 use rialto_runtime::agent::{pin, steady_time};
-use rialto_traders::Schedule;
 use rialto_traders::poll_loop::{BrokerLogin, Parts, PollLoop, Subscriber};
 
 use super::{Args, FEED_PREFIX, PARK, PARKED, STOP, TRADED};
 use crate::demo::broker::{GO, READY, say};
 use crate::demo::report::{self, FeedResult};
 use crate::network::site::{FEED, ORDER_ENTRY};
-use crate::network::{BROKERS_ADDRESS, NODE_PREFIX, credentials};
+use crate::network::{BROKERS_ADDRESS, credentials};
 
 type Result<T> = std::result::Result<T, Box<dyn Error + Send + Sync>>;
 
-/// The arguments of EAL with which it needs no privileges, and leaves no files.
-const EAL_ARGUMENTS: &str = "--no-pci --no-telemetry --no-huge -m 128 --no-shconf";
 /// The loop runs for this long between two checks of the input and the clock.
 const SLICE: Nanos = Nanos::from_millis(10);
 /// The market counts as quiet after this time without a message.
@@ -44,7 +41,8 @@ pub(super) fn run(args: &Args) -> Result<()> {
     say(READY)?;
 
     run_until_told(&mut clients, &input, GO)?;
-    trade(&mut clients, &input, Schedule::new(args.trading.rate, args.trading.duration))?;
+    clients.start_trading(args.trading.rate, args.trading.duration);
+    trade(&mut clients, &input)?;
     say(TRADED)?;
 
     run_until_told(&mut clients, &input, PARK)?;
@@ -77,12 +75,9 @@ fn parts(args: &Args) -> Result<Parts> {
         Some(datagram) => Subscriber::losing(FEED, datagram),
         None => Subscriber::recovering(FEED, args.recover)?,
     };
-    let mut eal_arguments: Vec<_> = EAL_ARGUMENTS.split(' ').map(str::to_owned).collect();
-    eal_arguments.push(format!("--vdev={}", args.device));
     Ok(Parts {
-        eal_arguments,
+        device: args.device.clone(),
         address: BROKERS_ADDRESS.parse()?,
-        prefix: NODE_PREFIX,
         order_entry: ORDER_ENTRY,
         brokers,
         subscriber,
@@ -111,8 +106,7 @@ fn run_until_told(clients: &mut PollLoop, input: &Receiver<String>, word: &str) 
 }
 
 /// Follows the schedule, and waits for the last answers.
-fn trade(clients: &mut PollLoop, input: &Receiver<String>, schedule: Schedule) -> Result<()> {
-    clients.start_trading(schedule);
+fn trade(clients: &mut PollLoop, input: &Receiver<String>) -> Result<()> {
     let mut next_report = steady_time().after(Nanos::SECOND);
     while clients.is_trading() {
         clients.run_for(SLICE.min(next_report.since(steady_time())))?;
