@@ -73,8 +73,7 @@ soak: setup-test setup-lab ## build, then a whole venue under all faults, checke
 
 bench: setup-bench ## make the production build, then the headline figures, and the other benchmarks; PGO=yes
 	@hwconfig/dist.sh --may-lack pgo --may-lack aeron
-	@$(PRODUCTION) bench day --headline --quick
-	@$(PRODUCTION) bench day --headline --quick --backend dpdk --transport multicast
+	@$(PRODUCTION) bench headline --quick --transport multicast
 	@$(PRODUCTION) bench all --quick
 
 check: ## in minutes: format, lints, unit tests of what changed, golden tests, structure

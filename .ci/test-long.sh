@@ -104,7 +104,7 @@ part() {
             ;;
         # Not among PARTS: the host must have reserved them, and no test changes the host.
         hugepages)
-            cargo nextest run "${ALL[@]}" --features rialto-bench/test-hugepages --test bench huge
+            cargo nextest run "${ALL[@]}" --features test-hugepages --test dpdk huge
             ;;
         fuzz) tests/fuzz/guided.sh ;;
         heavy)

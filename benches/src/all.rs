@@ -25,8 +25,7 @@ use crate::{drill, report};
     rialto bench all --quick --durability memory\n  \
     rialto bench all --json > before.json\n  \
     rialto bench all --compare before.json --histograms latencies\n\n\
-    The benches of the API, the FIX gateway and the reporter are skipped if their programs are not \
-    built.")]
+    A bench is skipped if its programs are not built.")]
 pub(crate) struct Args {
     #[command(flatten)]
     options: Common,
@@ -42,19 +41,11 @@ pub(crate) struct Args {
 }
 
 /// All benches, in the order in which they run.
-#[cfg(feature = "dpdk")]
-pub(crate) const BENCHES: [&str; 13] = [
-    "engine", "store", "feed", "commit", "wire", "sessions", "rate", "flood", "cluster", "api",
-    "fix", "report", "replay",
-];
-#[cfg(not(feature = "dpdk"))]
-pub(crate) const BENCHES: [&str; 12] = [
-    "engine", "store", "feed", "commit", "wire", "sessions", "rate", "cluster", "api", "fix",
-    "report", "replay",
-];
+pub(crate) const BENCHES: [&str; 10] =
+    ["engine", "store", "feed", "headline", "load", "cluster", "api", "fix", "report", "replay"];
 
 /// The benches that have the option `--durability`.
-const WITH_NODES: [&str; 7] = ["commit", "wire", "sessions", "rate", "flood", "api", "fix"];
+const WITH_NODES: [&str; 4] = ["headline", "load", "api", "fix"];
 
 /// Runs the benches, and prints their results.
 pub(crate) fn run(args: &Args) -> Result<(), BenchError> {
@@ -124,6 +115,9 @@ fn measure(bench: &str, args: &Args, file: &Path) -> Result<Outcome, BenchError>
 fn lacks(bench: &str) -> Option<String> {
     let missing = match bench {
         "api" => return crate::api::lacks(),
+        "headline" if !cfg!(feature = "dpdk") => return Some("this build has no DPDK".to_owned()),
+        "headline" => beside("rialto-venue").err(),
+        "load" => has_venue("rialto-api").and(has_venue(crate::fix::GATEWAY)).err(),
         "fix" => has_venue(crate::fix::GATEWAY).err(),
         "report" => beside(report::PROGRAM).err(),
         "cluster" => beside(drill::PROGRAM).err(),

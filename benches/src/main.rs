@@ -8,8 +8,6 @@
 
 mod all;
 mod api;
-mod commit;
-mod day;
 mod drill;
 mod engine;
 mod error;
@@ -21,7 +19,7 @@ mod replay;
 mod report;
 mod store;
 mod training;
-mod wire;
+mod venue;
 
 use std::process::ExitCode;
 
@@ -50,41 +48,16 @@ enum Bench {
     Store(store::Args),
     /// Measure the cost of the market views for each event, and how fast the feed is published.
     Feed(feed::Args),
-    /// Measure the cost and the time of a commit in a cluster, next to a single node.
-    Commit(commit::Args),
-    /// Run the nodes of the commit bench.
-    #[command(hide = true)]
-    CommitNodes(commit::NodesArgs),
-    /// Run a host of the commit bench's echo.
-    #[command(hide = true)]
-    CommitEcho(commit::EchoArgs),
-    /// Run the reader of the store bench.
-    #[command(hide = true)]
-    StoreReader(store::ReaderArgs),
-    /// Measure the time from an order to its acceptance over the wire, next to a raw echo on the
-    /// same port.
-    Wire(wire::Args),
-    /// Measure the cost and the time of an order with more and more sessions, next to an echo.
-    Sessions(wire::SessionsArgs),
-    /// Send orders at higher and higher rates, and measure which rates the node sustains and how
-    /// long each order takes.
-    Rate(wire::RateArgs),
-    /// Run the brokers of the rate bench.
-    #[command(hide = true)]
-    RateClient(wire::RateClientArgs),
-    /// Measure the cost of unwanted frames, and how they delay a broker's orders.
+    /// Time the exchange itself beside an echo and a bare write, over shared memory or between two
+    /// hosts, and search its highest rate.
     #[cfg(feature = "dpdk")]
-    Flood(wire::FloodArgs),
-    /// Send the frames of the flood bench.
-    #[cfg(feature = "dpdk")]
-    #[command(hide = true)]
-    FloodGenerator(wire::FloodGeneratorArgs),
-    /// Run the ring of the flood bench.
-    #[cfg(feature = "dpdk")]
-    #[command(hide = true)]
-    FloodRing(wire::FloodRingArgs),
+    Headline(venue::headline::Args),
+    /// Hold loads on a whole venue, and time OUCH, the feed, FIX and REST beside an echo.
+    Load(venue::load::Args),
     /// Run a whole venue through a trading day, and measure what each program takes.
-    Day(day::Args),
+    Day(venue::day::Args),
+    /// Trade for many days, and compare the costs of the last with those of a first day.
+    History(venue::day::history::Args),
     /// Measure the REST and WebSocket interfaces beside a node of their own.
     Api(api::Args),
     /// Measure orders over FIX next to the same orders over OUCH.
@@ -97,18 +70,13 @@ enum Bench {
     All(all::Args),
     /// Write the figures of a result into the tables of a Markdown page.
     Page(page::Args),
-    /// Run the broker of the wire bench.
+    /// Run the reader of the store bench.
     #[command(hide = true)]
-    WireClient(wire::ClientArgs),
-    /// Run the broker of the wire bench with --loss.
+    StoreReader(store::ReaderArgs),
+    /// Run the brokers of another host's `headline --remote`.
+    #[cfg(feature = "dpdk")]
     #[command(hide = true)]
-    LossClient(wire::LossClientArgs),
-    /// Run a program on this host for the bench of another host.
-    #[command(hide = true)]
-    Remote,
-    /// Describe this host and its card for a bench between two hosts.
-    #[command(hide = true)]
-    Describe(wire::DescribeArgs),
+    Brokers,
     /// Make a day's logs and run the engine, for `make dist`.
     #[command(hide = true)]
     Training(training::Args),
@@ -135,32 +103,21 @@ fn run(bench: &Bench) -> Result<(), BenchError> {
         Bench::Engine(args) => engine::run(args)?.finish("engine", &args.options),
         Bench::Store(args) => store::run(args)?.finish("store", &args.options),
         Bench::Feed(args) => feed::run(args)?.finish("feed", &args.options),
-        Bench::Commit(args) => commit::run(args)?.finish("commit", &args.options),
-        Bench::Wire(args) => wire::run(args)?.finish("wire", &args.options),
-        Bench::Sessions(args) => wire::run_sessions(args)?.finish("sessions", &args.options),
-        Bench::Rate(args) => wire::run_rate(args)?.finish("rate", &args.options),
         #[cfg(feature = "dpdk")]
-        Bench::Flood(args) => wire::run_flood(args)?.finish("flood", &args.options),
-        Bench::Day(args) => day::run(args)?.finish("day", &args.options),
+        Bench::Headline(args) => venue::headline::run(args)?.finish("headline", &args.options),
+        Bench::Load(args) => venue::load::run(args)?.finish("load", &args.options),
+        Bench::Day(args) => venue::day::run(args)?.finish("day", &args.options),
+        Bench::History(args) => venue::day::history::run(args)?.finish("history", &args.options),
         Bench::Api(args) => api::run(args),
         Bench::Fix(args) => fix::run(args),
         Bench::Replay(args) => replay::run(args)?.finish("replay", &args.options),
         Bench::Report(args) => report::run(args)?.finish("report", &args.options),
         Bench::All(args) => all::run(args),
         Bench::Page(args) => page::run(args),
-        Bench::CommitNodes(args) => commit::run_nodes(args),
-        Bench::CommitEcho(args) => commit::run_echo(args),
-        Bench::Remote => wire::run_remote(),
-        Bench::Describe(args) => wire::describe(args),
         Bench::StoreReader(args) => store::run_reader(args),
-        Bench::WireClient(args) => wire::run_client(args),
-        Bench::LossClient(args) => wire::run_loss_client(args),
+        #[cfg(feature = "dpdk")]
+        Bench::Brokers => venue::headline::serve(),
         Bench::Training(args) => training::run(args),
-        Bench::RateClient(args) => wire::run_rate_client(args),
-        #[cfg(feature = "dpdk")]
-        Bench::FloodGenerator(args) => wire::run_flood_generator(args),
-        #[cfg(feature = "dpdk")]
-        Bench::FloodRing(args) => wire::run_flood_ring(args),
     }
 }
 
@@ -211,7 +168,7 @@ mod tests {
         }
         assert!(count > 5, "{count} command lines");
         fs::write(&before, "{}").unwrap();
-        let line = ["rialto-bench", "wire", "--compare", before.to_str().unwrap()];
+        let line = ["rialto-bench", "load", "--compare", before.to_str().unwrap()];
         let refused = Arguments::try_parse_from(line).unwrap_err().to_string();
         assert!(refused.contains("a result without figures"), "{refused}");
     }

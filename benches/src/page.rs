@@ -20,8 +20,8 @@ use crate::harness::figures::Figure;
 #[command(after_help = "Examples:\n  \
     rialto bench all --json > all.json\n  \
     rialto bench page all.json performance.md\n  \
-    rialto bench commit --only-exchange --json > run.json\n  \
-    rialto bench page run.json performance.md --run commit\n\n\
+    rialto bench headline --json > run.json\n  \
+    rialto bench page run.json performance.md --run headline\n\n\
     A table gets figures if it has a column `key`, with keys such as `engine.a.engine_ns`, and a \
     column `figure`. A column whose heading ends with the rest of a key, such as `.engine_ns`, gets \
     medians, except in cells with `-`. Figures of benches that did not run stay as they are. \
@@ -108,10 +108,7 @@ fn figure_of<'a>(
     let missing = || BenchError::NoFigure { key: key.to_owned() };
     let (bench, name) = key.split_once('.').ok_or_else(missing)?;
     let Some(bench) = result.get(bench) else { return Ok(None) };
-    // The commit bench skips the setups that a build lacks.
-    let lacked = bench["exchange"]["not_measured"].as_object();
-    let is_lacked = lacked.is_some_and(|setups| setups.keys().any(|setup| name.starts_with(setup)));
-    if is_lacked || bench.get("skipped").or(bench.get("failed")).is_some() {
+    if bench.get("skipped").or(bench.get("failed")).is_some() {
         return Ok(Some(NOT_MEASURED.to_owned()));
     }
     if name.split_once('.').is_some_and(|(part, _)| bench.get(part) == Some(&Value::Null)) {
@@ -265,14 +262,6 @@ mod tests {
     }
 
     #[test]
-    fn a_setup_that_the_build_lacks_is_not_measured() {
-        let lacked = json!({ "exchange.dpdk.aeron": "built without Aeron" });
-        let result = json!({ "commit": { "exchange": { "not_measured": lacked } } });
-        let text = figure_of(&result, "commit.exchange.dpdk.aeron.orders_per_s", false);
-        assert_eq!(text.unwrap().unwrap(), NOT_MEASURED);
-    }
-
-    #[test]
     fn the_figure_of_a_part_that_did_not_run_stays() {
         let page = "| key | figure |\n|---|---|\n| `engine.recorded.engine_ns` | 9 ns |\n";
         assert_eq!(filled(page, &result()).unwrap(), (page.to_owned(), 0));
@@ -294,7 +283,7 @@ mod tests {
         let keys = cells.filter_map(|cell| cell.trim().strip_prefix('`')?.strip_suffix('`'));
         for run in keys.filter_map(|key| key.split('.').next()) {
             let bench = run.split('-').next().unwrap();
-            assert!(BENCHES.contains(&bench) || bench == "day", "{run}");
+            assert!(BENCHES.contains(&bench) || ["day", "history"].contains(&bench), "{run}");
             if bench == "cluster" {
                 assert!(runs.contains(&format!("`{run}` is `rialto cluster drill ")), "{run}");
                 continue;

@@ -68,6 +68,24 @@ fn hosts_trade_over_two_queues_of_af_packet() {
     as_brokers(BEYOND_THE_WIRE, || trade_over_two_shards("net_af_packet0,iface=rialto0", "lab0"));
 }
 
+/// Only the host's operator can reserve huge pages, so this is a test only with its feature.
+#[cfg_attr(feature = "test-hugepages", test)]
+#[cfg_attr(not(feature = "test-hugepages"), expect(dead_code, reason = "it must still compile"))]
+fn orders_are_answered_from_packet_buffers_in_huge_pages() {
+    let free = fs::read_to_string("/sys/kernel/mm/hugepages/hugepages-2048kB/free_hugepages");
+    let free: u64 = free.unwrap().trim().parse().unwrap();
+    assert!(free >= 80, "{free} of 80 huge pages are free: sysctl vm.nr_hugepages=80");
+    as_brokers(BEYOND_THE_WIRE, || {
+        let files = Files::new(
+            "dpdk.eal_args = ['--no-pci', '--no-telemetry', '--in-memory', '-m', '128']",
+        );
+        let _node = files.start();
+        let mut broker = files.log_in("ALFA01", 0);
+        enter(&mut broker, 1, Side::Buy);
+        assert!(broker.hears().starts_with("accepted"));
+    });
+}
+
 #[test]
 fn hosts_trade_over_two_queues_of_a_tap() {
     require_taps();

@@ -1,12 +1,15 @@
 //! Orders over REST, signed in advance and sent on a fixed schedule.
 
 use std::io::Write as _;
-use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::Mutex;
 use std::thread;
-use std::time::{Duration, Instant};
 
+use rialto::types::Nanos;
 use rialto_harness::http::{Answer, now};
 use rialto_harness::{connect, process};
+use rialto_runtime::agent::steady_time;
+use rialto_runtime::sync::lock;
+use rialto_traders::generator::{Load, Pace, Schedule, duration};
 
 use super::error::Error;
 use super::report::{Latency, Orders};
@@ -16,25 +19,30 @@ use super::site::{ApiVenue, BOOK};
 /// delay counts as its latency.
 const CONNECTIONS: usize = 32;
 /// Delay between signing and the first order.
-const START: Duration = Duration::from_millis(100);
+const START: Nanos = Nanos::from_millis(100);
 
 pub(super) fn enter(site: &ApiVenue, rate: u32, seconds: u32) -> Result<Orders, Error> {
     let time = now();
     let count = rate as usize * seconds as usize;
     let requests: Vec<_> = (0..count).map(|number| signed(site, time, number)).collect();
-    let (next, before) = (AtomicUsize::new(0), process::cpu_ns(site.api));
-    let start = Instant::now() + START;
+    let before = process::cpu_ns(site.api);
+    let schedule = Schedule::new(Load::of(Pace::even(rate.into())), steady_time().after(START));
+    let unsent = Mutex::new((schedule, requests.iter()));
+    let take_next = || {
+        let (schedule, requests) = &mut *lock(&unsent);
+        let due = schedule.next()?.due;
+        schedule.advance(due);
+        Some((due, requests.next()?))
+    };
     let send = || {
         let mut stream = connect(site.caller.address)?;
         let (mut times, mut refused) = (Vec::new(), 0);
         loop {
-            let number = next.fetch_add(1, Ordering::Relaxed);
-            let Some(request) = requests.get(number) else { return Ok((times, refused)) };
-            let due = start + Duration::from_secs(1) / rate * u32::try_from(number).unwrap_or(0);
-            thread::sleep(due.saturating_duration_since(Instant::now()));
+            let Some((due, request)) = take_next() else { return Ok((times, refused)) };
+            thread::sleep(duration(due.since(steady_time())));
             stream.write_all(request)?;
             if Answer::read(&stream)?.status == 201 {
-                times.push(u64::try_from(due.elapsed().as_nanos()).unwrap_or(u64::MAX));
+                times.push(steady_time().since(due).0);
             } else {
                 refused += 1;
             }

@@ -82,6 +82,11 @@ pub(crate) fn rounded(value: f64) -> f64 {
     (value * 1_000.0).round() / 1_000.0
 }
 
+/// A row of a table for people.
+pub(crate) fn table_line<const N: usize>(name: &str, cells: [String; N]) -> String {
+    format!("{name:<11}{}", cells.map(|cell| format!("{cell:>10}")).concat())
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -1,5 +1,5 @@
-//! The parts that all benches share: their options, the description of the host, the schedule of
-//! samples, and the output of a result.
+//! The parts that all benches share: their options, the description of the host, and the output
+//! of a result.
 
 pub(crate) mod compare;
 pub(crate) mod distribution;
@@ -11,13 +11,15 @@ pub(crate) mod ouch;
 pub(crate) mod outcome;
 pub(crate) mod plot;
 pub(crate) mod programs;
-pub(crate) mod sampler;
 
 use std::path::{Path, PathBuf};
+use std::process::Command;
 use std::sync::Once;
 use std::time::{Duration, Instant};
 
+use rialto_harness::output;
 use rialto_local::scratch::{Scratch, remove_on_signal};
+use rialto_runtime::sys::scheduling::thread_id;
 
 use crate::error::BenchError;
 
@@ -83,6 +85,12 @@ pub(crate) fn scratch(parent: impl AsRef<Path>, name: &str) -> Result<Scratch, B
     WATCH.call_once(remove_on_signal);
     let path = parent.as_ref().join(format!("rialto-bench-{name}-{}", std::process::id()));
     Scratch::make(&path).map_err(BenchError::file(&path))
+}
+
+/// Gives the calling thread real-time priority, or takes it away. Returns whether that worked.
+pub(crate) fn set_real_time(is_on: bool) -> bool {
+    let [policy, priority] = if is_on { ["--fifo", "1"] } else { ["--other", "0"] };
+    output(Command::new("chrt").args([policy, "--pid", priority, &thread_id().to_string()])).is_ok()
 }
 
 /// Time limit for an answer on the loopback interface.

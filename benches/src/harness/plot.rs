@@ -1,20 +1,9 @@
-//! Plots as SVG files: the percentiles of distributions, and times until acceptance over orders per
-//! second. A plot names the machine. All coordinates are integers.
+//! Plots as SVG files: the percentiles of distributions, and the memory of programs. A plot names
+//! the machine. All coordinates are integers.
 
 use std::fmt::Write as _;
 
 use super::distribution::Distributions;
-
-/// A point of a sweep over rates.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Point {
-    pub(crate) rate: u64,
-    pub(crate) p50_ns: u64,
-    pub(crate) p99_ns: u64,
-}
-
-/// Selects one of the times of a point.
-type Time = fn(&Point) -> u64;
 
 const WIDTH: u64 = 720;
 const HEIGHT: u64 = 420;
@@ -22,8 +11,6 @@ const LEFT: u64 = 80;
 const TOP: u64 = 60;
 const BOTTOM: u64 = HEIGHT - 60;
 const RIGHT: u64 = WIDTH - 30;
-/// The time axis is logarithmic with base 2. That of a sweep begins at a microsecond.
-const SWEEP_LEAST_NS: u64 = 1_024;
 const STEPS_PER_OCTAVE: u64 = 1_000;
 
 /// Colors that people with any color vision can tell apart, by Okabe and Ito.
@@ -119,23 +106,6 @@ impl Drawing {
         ));
         self.text + "</svg>\n"
     }
-}
-
-/// Plots a sweep over rates.
-pub(crate) fn rates(points: &[Point], title: &str, host: &str) -> String {
-    let rate_max = points.iter().map(|point| point.rate).max().unwrap_or(1).max(1);
-    let longest = points.iter().map(|point| point.p50_ns.max(point.p99_ns)).max();
-    let mut drawing = Drawing::begin(title, host, SWEEP_LEAST_NS, longest.unwrap_or(0));
-    let x = |rate: u64| LEFT + (RIGHT - LEFT) * rate / rate_max;
-    for point in points {
-        drawing.mark(x(point.rate), &format!("{}k", point.rate / 1_000));
-    }
-    let series: [(&str, Time); 2] = [("p50", |point| point.p50_ns), ("p99", |point| point.p99_ns)];
-    for (place, ((name, of), color)) in (0..).zip(series.into_iter().zip(COLORS)) {
-        let points: Vec<_> = points.iter().map(|point| (x(point.rate), of(point))).collect();
-        drawing.series(name, color, (LEFT + 10 + 50 * place, TOP - 4), &points);
-    }
-    drawing.end("orders per second, sent on a fixed schedule")
 }
 
 /// Plots the memory of programs in KiB, with a value for each hundredth of a day.
@@ -235,17 +205,14 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_plot_has_a_point_for_each_rate_and_names_the_machine() {
-        let point = |rate| Point { rate, p50_ns: 20_000, p99_ns: 3 * rate };
-        let points = [10_000, 20_000, 40_000].map(point);
-        let text = rates(&points, "orders & answers", "a <host>");
+    fn a_plot_has_a_line_for_each_program_and_names_the_machine() {
+        let text = memory(&[("node", &[1_024, 4_096]), ("api", &[2_048])], "a & b", "a <host>");
         assert!(text.starts_with("<svg ") && text.ends_with("</svg>\n"));
-        assert!(text.contains("orders &amp; answers") && text.contains("a &lt;host&gt;"));
-        for label in [">10k<", ">20k<", ">40k<", ">p50<", ">p99<", ">16 us<"] {
+        assert!(text.contains("a &amp; b") && text.contains("a &lt;host&gt;"));
+        for label in [">50 %<", ">node<", ">api<", ">4 MiB<"] {
             assert!(text.contains(label), "{label}");
         }
-        let lines = text.matches("<polyline points=\"").count();
-        assert_eq!(lines, 2);
+        assert_eq!(text.matches("<polyline points=\"").count(), 2);
     }
 
     #[test]

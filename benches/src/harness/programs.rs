@@ -10,7 +10,7 @@ use rialto::cli::logging::pass_on;
 use rialto::config::venue::Program;
 pub(crate) use rialto_harness::tied;
 use rialto_harness::{SMALL_MARKET, VenuePlan};
-use rialto_lab::{LabError, network};
+use rialto_lab::LabError;
 use rialto_local::children::{Children, ProcessId, Said};
 use rialto_local::scratch::{Scratch, temp_dir_on_disk};
 use serde::de::DeserializeOwned;
@@ -35,12 +35,6 @@ pub(crate) fn beside(package: &'static str) -> Result<Command, BenchError> {
 /// Checks that the programs of a venue with this companion are built.
 pub(crate) fn has_venue(companion: &'static str) -> Result<(), BenchError> {
     beside(companion).and(beside("rialto-venue")).map(drop)
-}
-
-/// This program in the brokers' namespace of a lab, which reaches the node only over the network.
-pub(crate) fn this_beyond_the_wire() -> Result<Command, BenchError> {
-    let command = network::neighbour_beyond_the_wire(THIS)?;
-    command.map_or_else(|| Err(missing(exe()?, THIS)), |command| Ok(logging_alike(command)))
 }
 
 /// The plan of a venue with one companion, and its directory, which must outlive the venue. The

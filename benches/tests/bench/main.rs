@@ -2,10 +2,7 @@
 //! not the measured values.
 #![allow(clippy::unwrap_used, reason = "this is a test, its helpers too")]
 
-#[cfg(feature = "dpdk")]
-mod commit;
 mod crowd;
-mod day;
 mod feed;
 mod page;
 mod replay;
@@ -13,8 +10,7 @@ mod report;
 mod store;
 #[cfg(feature = "dpdk")]
 mod two_hosts;
-#[cfg(feature = "dpdk")]
-mod wire;
+mod venue;
 
 use std::process::{Command, Output, Stdio};
 
@@ -42,7 +38,7 @@ fn figures(bench: &str, arguments: &[&str]) -> (Value, u32) {
 /// Lets one benchmark run at a time across all test processes, because each keeps two cores busy.
 #[cfg(feature = "dpdk")]
 fn alone() -> std::fs::File {
-    let lock = std::fs::File::create(concat!(env!("CARGO_TARGET_TMPDIR"), "/wire.lock")).unwrap();
+    let lock = std::fs::File::create(concat!(env!("CARGO_TARGET_TMPDIR"), "/bench.lock")).unwrap();
     lock.lock().unwrap();
     lock
 }

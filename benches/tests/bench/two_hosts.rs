@@ -1,5 +1,5 @@
-//! `rialto bench wire` and `rate` with `--remote`. The hosts are two network namespaces: the node's
-//! has `rialto0` for a DPDK port and 10.9.1.1 for the kernel, the brokers' 10.9.0.2 and 10.9.1.2.
+//! `rialto bench headline --remote`. The hosts are two network namespaces: the node's has
+//! `rialto0` for a DPDK port and 10.9.1.1 for the kernel, the brokers' 10.9.0.2 and 10.9.1.2.
 
 use std::fs;
 use std::path::Path;
@@ -7,8 +7,8 @@ use std::process::{Command, Output};
 
 use serde_json::Value;
 
-use crate::wire::{assert_latencies, assert_measured};
-use crate::{alone, positive};
+use crate::alone;
+use crate::venue::assert_headline;
 
 const BENCH: &str = env!("CARGO_BIN_EXE_rialto-bench");
 const KERNEL: &str = "--address 10.9.1.1 --remote-address 10.9.1.2";
@@ -24,10 +24,11 @@ fn in_lab(script: &str, arguments: &str) -> Output {
     let rialto = Path::new(BENCH).with_file_name("rialto");
     let mut lab = Command::new(concat!(env!("CARGO_MANIFEST_DIR"), "/../hwconfig/lab.sh"));
     // The benchmark names its directories after its process, which is number 1 in every lab.
-    let files = tempfile::tempdir().unwrap();
+    let files = tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR")).unwrap();
     lab.env("TMPDIR", files.path());
     lab.args(["sh", "-c", &format!("mount -t tmpfs none /dev/shm && {script}")]);
-    lab.arg(BENCH).args(arguments.split(' '));
+    lab.args([BENCH, "headline", "--rates=1000", "--seconds=1", "--durability=memory"]);
+    lab.args(arguments.split(' '));
     lab.arg("--remote").arg(format!("ip netns exec brokers {}", rialto.display()));
     lab.output().unwrap()
 }
@@ -39,7 +40,9 @@ fn report(arguments: &str) -> (Value, String) {
     assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
     let report = fs::read_to_string(file.path()).unwrap();
     assert!(!report.contains("10.9."), "an address in {report}");
-    (serde_json::from_str(&report).unwrap(), String::from_utf8(output.stdout).unwrap())
+    let report = serde_json::from_str(&report).unwrap();
+    assert_headline(&report, "memory", 32);
+    (report, String::from_utf8(output.stdout).unwrap())
 }
 
 #[test]
@@ -50,7 +53,7 @@ fn wrong_addresses_are_explained() {
         ("--address 10.9.1.1 --remote-address 10.9.1.7", "has the address 10.9.1.7: give it"),
         (&format!("{KERNEL} --card net_null0"), "which the DPDK port is to own"),
     ] {
-        let output = between_hosts(&format!("wire {addresses}"));
+        let output = between_hosts(addresses);
         let said = String::from_utf8(output.stderr).unwrap();
         assert!(!output.status.success() && said.contains(cause), "{addresses}: {said}");
     }
@@ -61,9 +64,7 @@ mod long {
 
     #[test]
     fn orders_cross_the_card_and_the_report_describes_both_hosts() {
-        let (report, text) =
-            report(&format!("wire --rounds 1 --samples 100 {CARD} --remote-address 10.9.0.2"));
-        assert_measured(&report, "dpdk", Some("net_af_packet"));
+        let (report, text) = report(&format!("{CARD} --remote-address 10.9.0.2"));
         for (host, backend) in [("host", "dpdk"), ("remote_host", "kernel")] {
             let host = &report[host];
             assert!(host["cpu"].is_string() && host["rialto"].is_string(), "{host}");
@@ -74,19 +75,24 @@ mod long {
     }
 
     #[test]
-    fn a_rate_is_measured_next_to_the_echo_with_a_subscriber_on_the_other_host() {
-        let (report, _) =
-            report(&format!("rate --rates 1600 --step-seconds 1 --seconds 0 {KERNEL}"));
-        assert_latencies(&report["one_at_a_time"]);
-        let step = &report["latency"][0];
-        assert!(step["accepted"] == 1_600 && positive(&step["feed_messages"]), "{step}");
-        assert_eq!(report["host"]["device"], "rialto1");
+    fn both_hosts_have_kernel_sockets() {
+        let (report, _) = report(KERNEL);
+        assert_eq!(report["host"]["card"]["device"], "rialto1");
+    }
+
+    #[test]
+    fn orders_cross_af_xdp() {
+        let why = "net_af_xdp loads a program into the kernel: run this test as root";
+        assert!(rialto_runtime::sys::owner::is_root(), "{why}");
+        let card = CARD.replace("af_packet", "af_xdp");
+        let (report, _) = report(&format!("{card} --remote-address 10.9.0.2"));
+        assert_eq!(report["host"]["card"]["device"], "net_af_xdp0,iface=rialto0");
     }
 
     #[test]
     fn a_second_run_finds_the_node_in_the_brokers_arp_cache() {
         let (_alone, twice) = (alone(), r#""$0" "$@" && "$0" "$@""#);
-        let arguments = format!("wire --rounds 1 --samples 100 {CARD} --remote-address 10.9.0.2");
+        let arguments = format!("{CARD} --remote-address 10.9.0.2");
         let output = in_lab(twice, &arguments);
         assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
     }
@@ -94,8 +100,7 @@ mod long {
     #[test]
     fn the_brokers_have_a_dpdk_port_too() {
         let brokers = "--remote-address 10.9.0.3 --remote-card net_af_packet0,iface=lab0";
-        let (report, _) = report(&format!("wire --rounds 1 --samples 100 {CARD} {brokers}"));
-        assert_latencies(&report["dpdk"]);
+        let (report, _) = report(&format!("{CARD} {brokers}"));
         assert_eq!(report["remote_host"]["card"]["backend"], "dpdk");
     }
 }

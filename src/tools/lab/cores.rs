@@ -50,6 +50,14 @@ impl SpinningCores {
         Some(Self { node, clients, others })
     }
 
+    /// Gives the node this core. Whoever had it gets the node's.
+    #[must_use]
+    pub fn with_node_on(self, core: usize) -> Self {
+        let swapped = |own| if own == core { self.node } else { own };
+        let others = self.others.iter().copied().map(swapped).collect();
+        Self { node: core, clients: swapped(self.clients), others }
+    }
+
     /// Whether other threads run on the core of the clients.
     #[must_use]
     pub fn clients_share_their_core(&self) -> bool {

@@ -158,18 +158,6 @@ pub fn rialto_beyond_the_wire() -> Result<Command, LabError> {
     Ok(command)
 }
 
-/// A command for another program of Rialto in the brokers' namespace. `None` if the program is not
-/// in the directory of this one.
-pub fn neighbour_beyond_the_wire(name: &str) -> Result<Option<Command>, LabError> {
-    let path = program::own_path()?.with_file_name(name);
-    if !path.exists() {
-        return Ok(None);
-    }
-    let mut command = Command::new("ip");
-    command.args(["netns", "exec", BROKERS]).arg(path);
-    Ok(Some(command))
-}
-
 /// For the inner process: a shell command that runs this program in the brokers' namespace from
 /// another terminal.
 pub(super) fn way_beyond_the_wire() -> Option<String> {
@@ -178,14 +166,8 @@ pub(super) fn way_beyond_the_wire() -> Option<String> {
 }
 
 /// For the inner process: gives the kernel the node's address, which kernel sockets need.
-pub fn give_address() -> Result<(), LabError> {
-    address("add")
-}
-
-/// For the inner process: removes the node's address from the kernel, which must not answer for a
-/// DPDK port.
-pub fn take_address() -> Result<(), LabError> {
-    address("del")
+pub(crate) fn give_address() -> Result<(), LabError> {
+    ip(&["addr", "add", &format!("{NODE_ADDRESS}/{NODE_PREFIX}"), "dev", NODE_INTERFACE])
 }
 
 /// The interface that DPDK's `net_tap` makes for a node.
@@ -201,11 +183,6 @@ pub(crate) fn connect_tap() -> Result<(), LabError> {
     ip(&["link", "add", BRIDGE, "up", "type", "bridge", "mcast_snooping", "0"])?;
     ip(&["link", "set", TAP_INTERFACE, "address", OTHER_ADDRESS, "master", BRIDGE, "up"])?;
     ip(&["link", "set", NODE_INTERFACE, "master", BRIDGE])
-}
-
-fn address(change: &str) -> Result<(), LabError> {
-    let address = format!("{NODE_ADDRESS}/{NODE_PREFIX}");
-    ip(&["addr", change, &address, "dev", NODE_INTERFACE])
 }
 
 /// For the inner process: runs `ip` to change the network.
