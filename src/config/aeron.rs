@@ -8,7 +8,7 @@ use serde::Deserialize;
 
 use super::Node;
 use super::error::{ConfigError, Source};
-use super::table::{parsed, quoted};
+use super::values::{parsed, quoted};
 
 /// Transport of messages between nodes.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -12,7 +12,7 @@ use super::Node;
 use super::aeron::{AeronTable, ClusterTransport, transport};
 use super::error::{ConfigError, Source};
 use super::replication::{ClusterPortTable, ReplicationKeys};
-use super::table::{in_range, parsed, quoted};
+use super::values::{in_range, parsed, quoted};
 
 /// Settings of the cluster that a node belongs to.
 #[derive(Clone, Debug, PartialEq, Eq)]

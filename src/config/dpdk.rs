@@ -7,7 +7,7 @@ use rialto_net::device::BUFFERS_SPARE;
 use rialto_net::{PortSettings, device_name};
 
 use super::error::{ConfigError, Source};
-use super::table::{in_range, quoted};
+use super::values::{in_range, quoted};
 
 const MBUFS: RangeInclusive<u32> = 512..=1 << 20;
 const MBUFS_DEFAULT: u32 = 8_192;

@@ -4,7 +4,7 @@
 use std::path::Path;
 
 use super::error::{ConfigError, Source};
-use super::table::quoted;
+use super::values::quoted;
 use super::{Backend, ClusterTransport, Config};
 
 /// The rule that a setting for Aeron breaks in a build without it.

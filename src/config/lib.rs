@@ -24,6 +24,7 @@ mod recovery;
 mod replication;
 pub mod secrets;
 mod table;
+mod values;
 pub mod venue;
 mod zone;
 

@@ -9,7 +9,7 @@ use rialto_event_store::HotPlace;
 use serde::Deserialize;
 
 use super::error::{ConfigError, Source};
-use super::table::{in_range, non_empty_path, quoted};
+use super::values::{in_range, non_empty_path, quoted};
 use super::{Durability, Logs};
 
 /// Size of a segment in MiB. The lower limit holds many frames; the upper one is what a file system

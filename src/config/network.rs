@@ -11,7 +11,7 @@ use serde::Deserialize;
 
 use super::dpdk::{PortTable, checked_device, is_virtual};
 use super::error::{ConfigError, Source};
-use super::table::{in_range, non_empty_path, quoted};
+use super::values::{in_range, non_empty_path, quoted};
 use super::{Backend, Dpdk, OrderEntry};
 
 const VLANS: RangeInclusive<u16> = 1..=4_094;

@@ -13,7 +13,7 @@ use serde::Deserialize;
 
 use super::access::networks;
 use super::error::{ConfigError, Source};
-use super::table::{in_range, non_empty_path, parsed, quoted};
+use super::values::{in_range, non_empty_path, parsed, quoted};
 use super::{Backend, OrderEntry, Tls};
 
 const SHARDS: RangeInclusive<u8> = 1..=SHARDS_MAX;

@@ -12,7 +12,7 @@ use super::access::networks;
 use super::aeron_line::{AeronLine, AeronLineTable};
 use super::decimal::DECIMALS_MAX;
 use super::error::{ConfigError, Source};
-use super::table::{in_range, parsed, quoted};
+use super::values::{in_range, parsed, quoted};
 
 /// Recovery services for subscribers of the feed. Any node that has the event log can offer them,
 /// including an observer.

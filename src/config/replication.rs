@@ -8,7 +8,7 @@ use serde::Deserialize;
 
 use super::dpdk::PortTable;
 use super::error::{ConfigError, Source};
-use super::table::{in_range, parsed, quoted};
+use super::values::{in_range, parsed, quoted};
 use super::{Backend, Cluster, ClusterTransport, Dpdk, PayloadStream, Recovery, Service};
 
 /// The path of the messages between the nodes.

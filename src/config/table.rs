@@ -22,6 +22,7 @@ use super::order_entry::OrderEntryTable;
 use super::placement::{self, Placement, ThreadPlacement};
 use super::recovery::RecoveryTable;
 use super::replication::Context;
+use super::values::{in_range, non_empty_path, parsed, quoted};
 use super::venue::tables::{
     ApiTable, ArchiveTable, DeskTable, FixTable, MetricsTable, ReporterTable, Tables, VenueTable,
 };
@@ -501,35 +502,4 @@ impl CapacityTable {
         in_range(source, "capacity.instruments", instruments, &INSTRUMENTS)?;
         Ok(Capacity { orders, ports, accounts, instruments })
     }
-}
-
-pub(super) fn quoted(text: &str) -> String {
-    format!("{text:?}")
-}
-
-pub(super) fn non_empty_path(
-    source: &Source,
-    key: &str,
-    path: PathBuf,
-) -> Result<PathBuf, ConfigError> {
-    source.rule(!path.as_os_str().is_empty(), key, "\"\"", "must be a path")?;
-    Ok(path)
-}
-
-pub(super) fn parsed<T: std::str::FromStr>(
-    source: &Source,
-    key: &str,
-    text: &str,
-    rule: &str,
-) -> Result<T, ConfigError> {
-    text.parse().map_err(|_| source.broken(key, quoted(text), rule))
-}
-
-pub(super) fn in_range<T: Copy + PartialOrd + std::fmt::Display + std::fmt::Debug>(
-    source: &Source,
-    key: &str,
-    value: T,
-    range: &RangeInclusive<T>,
-) -> Result<(), ConfigError> {
-    source.rule(range.contains(&value), key, value, format_args!("must be in {range:?}"))
 }

@@ -337,6 +337,11 @@ impl Reader {
         Ok(low)
     }
 
+    /// The position of the next frame after one that ends at `end`.
+    pub(crate) fn next_start(&self, end: Position) -> Position {
+        self.log.next_start(end)
+    }
+
     /// The log's directory.
     #[must_use]
     pub fn directory(&self) -> PathBuf {

@@ -478,6 +478,10 @@ impl Writer {
         self.memory.written(&segment.memory, at, count)
     }
 
+    pub(crate) fn directory(&self) -> &Path {
+        self.log.memory.directory()
+    }
+
     /// A handle with which the journal's thread copies appended frames.
     pub(crate) fn appended_lines(&self) -> AppendedLines {
         self.memory.appended_lines()

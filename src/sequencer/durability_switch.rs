@@ -7,7 +7,7 @@
 //! disk can hang. The two take turns:
 //!
 //! ```text
-//! MEMORY --writer--> SYNCED --recorder--> DISK --recorder--> RELEASED --writer--> MEMORY
+//! Memory --writer--> Synced --recorder--> Disk --recorder--> Released --writer--> Memory
 //! ```
 
 use std::sync::Arc;
@@ -16,15 +16,38 @@ use std::sync::atomic::{AtomicBool, AtomicU8};
 
 use rialto_event_store::Durability;
 
-/// The file says "memory". The writer leaves this phase.
-const MEMORY: u8 = 0;
-/// All acknowledged frames are durable. The recorder leaves this phase: for `RELEASED` if the next
-/// day has begun meanwhile.
-const SYNCED: u8 = 1;
-/// The file says "disk". The recorder leaves this phase.
-const DISK: u8 = 2;
-/// The file says "memory" again, and commits still wait for the disk. The writer leaves this phase.
-const RELEASED: u8 = 3;
+/// Whose turn it is, and what the control file says meanwhile.
+#[derive(Clone, Copy, Debug)]
+#[repr(u8)]
+enum Phase {
+    /// The file says "memory". The writer leaves this phase.
+    Memory,
+    /// All acknowledged frames are durable. The recorder leaves this phase: for `Released` if the
+    /// next day has begun meanwhile.
+    Synced,
+    /// The file says "disk". The recorder leaves this phase.
+    Disk,
+    /// The file says "memory" again, and commits still wait for the disk. The writer leaves this
+    /// phase.
+    Released,
+}
+
+/// A [`Phase`] that two threads share. It begins as [`Phase::Memory`].
+#[derive(Debug, Default)]
+struct AtomicPhase(AtomicU8);
+
+impl AtomicPhase {
+    #[inline]
+    fn get(&self) -> Phase {
+        const PHASES: [Phase; 4] = [Phase::Memory, Phase::Synced, Phase::Disk, Phase::Released];
+        PHASES[usize::from(self.0.load(Acquire))]
+    }
+
+    #[inline]
+    fn set(&self, phase: Phase) {
+        self.0.store(phase as u8, Release);
+    }
+}
 
 /// The switch, shared by the threads of a node.
 #[derive(Clone, Debug, Default)]
@@ -33,7 +56,7 @@ pub struct DurabilitySwitch(Arc<Shared>);
 #[derive(Debug, Default)]
 struct Shared {
     is_between_days: AtomicBool,
-    phase: AtomicU8,
+    phase: AtomicPhase,
 }
 
 impl DurabilitySwitch {
@@ -43,7 +66,7 @@ impl DurabilitySwitch {
         let switch = Self::default();
         if durability == Durability::Disk {
             switch.set(true);
-            switch.0.phase.store(DISK, Release);
+            switch.0.phase.set(Phase::Disk);
         }
         switch
     }
@@ -61,11 +84,11 @@ impl DurabilitySwitch {
     #[must_use]
     pub fn poll_as_writer(&self, is_synced: bool) -> Durability {
         let Shared { is_between_days, phase } = &*self.0;
-        match phase.load(Acquire) {
-            MEMORY if !is_between_days.load(Acquire) => return Durability::Memory,
-            MEMORY if is_synced => phase.store(SYNCED, Release),
-            RELEASED => {
-                phase.store(MEMORY, Release);
+        match phase.get() {
+            Phase::Memory if !is_between_days.load(Acquire) => return Durability::Memory,
+            Phase::Memory if is_synced => phase.set(Phase::Synced),
+            Phase::Released => {
+                phase.set(Phase::Memory);
                 return Durability::Memory;
             }
             _ => {}
@@ -79,14 +102,14 @@ impl DurabilitySwitch {
     /// That of `store`.
     pub fn record<E>(&self, store: impl FnOnce(Durability) -> Result<(), E>) -> Result<(), E> {
         let Shared { is_between_days, phase } = &*self.0;
-        let (durability, next) = match (phase.load(Acquire), is_between_days.load(Acquire)) {
-            (SYNCED, true) => (Durability::Disk, DISK),
-            (SYNCED | DISK, false) => (Durability::Memory, RELEASED),
+        let (durability, next) = match (phase.get(), is_between_days.load(Acquire)) {
+            (Phase::Synced, true) => (Durability::Disk, Phase::Disk),
+            (Phase::Synced | Phase::Disk, false) => (Durability::Memory, Phase::Released),
             _ => return Ok(()),
         };
         // The phase changes only once the file has.
         store(durability)?;
-        phase.store(next, Release);
+        phase.set(next);
         Ok(())
     }
 }

@@ -283,8 +283,11 @@ impl Agent for Sequencer {
         }
         let has_committed = self.commit()?;
         self.publish_if_due(now);
-        // The commit of earlier frames is work, because it wakes the engine.
-        Ok(appended.max(usize::from(has_committed && was_behind)))
+        if appended == 0 && has_committed && was_behind {
+            // The commit of earlier frames is work too, because it wakes the engine.
+            return Ok(1);
+        }
+        Ok(appended)
     }
 
     /// The last cycles wait for the disk, so that later stages on this thread see every frame.

@@ -88,13 +88,13 @@ impl Distribution {
     }
 
     /// As [`Distribution::at`]; none if nothing was counted.
-    pub(crate) fn counted_at(&self, quantile: f64) -> Option<u64> {
+    pub(crate) fn quantile_if_any(&self, quantile: f64) -> Option<u64> {
         (!self.is_empty()).then(|| self.at(quantile))
     }
 
     /// A percentile in microseconds, for a table; `-` if there are too few samples for it.
     pub(crate) fn micros_text(&self, quantile: f64) -> String {
-        match self.counted_at(quantile) {
+        match self.quantile_if_any(quantile) {
             Some(time) if float(self.len()) * (1.0 - quantile) >= 0.5 => {
                 format!("{:.*}", usize::from(time < 100_000), float(time) / 1e3)
             }
@@ -105,11 +105,11 @@ impl Distribution {
     /// Its main percentiles, in nanoseconds.
     pub(crate) fn json(&self) -> Value {
         json!({
-            "p50_ns": self.counted_at(0.5),
-            "p90_ns": self.counted_at(0.9),
-            "p99_ns": self.counted_at(0.99),
-            "p999_ns": self.counted_at(0.999),
-            "max_ns": self.counted_at(1.0),
+            "p50_ns": self.quantile_if_any(0.5),
+            "p90_ns": self.quantile_if_any(0.9),
+            "p99_ns": self.quantile_if_any(0.99),
+            "p999_ns": self.quantile_if_any(0.999),
+            "max_ns": self.quantile_if_any(1.0),
             "count": self.0.len(),
         })
     }

@@ -6,7 +6,7 @@ use rialto_protocol::wire::itch;
 
 use super::Market;
 use crate::error::{ConfigError, Source};
-use crate::table::quoted;
+use crate::values::quoted;
 use crate::{Config, decimal};
 
 impl Market {

@@ -4,7 +4,7 @@ use rialto_protocol::types::Price;
 
 use crate::decimal;
 use crate::error::{ConfigError, Source};
-use crate::table::quoted;
+use crate::values::quoted;
 
 /// One table of a list, such as `port[2]`, for the keys in its errors.
 pub(super) struct Keys<'a> {

@@ -46,7 +46,7 @@ use self::table::{
 use super::error::{ConfigError, Source};
 use super::secrets::PortSecrets;
 use super::{Capacity, Config, Zone, decimal, read};
-use crate::table::quoted;
+use crate::values::quoted;
 
 /// A market, checked by [`Market::load`]: every name that it uses is defined exactly once.
 #[derive(Clone, Debug)]

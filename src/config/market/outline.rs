@@ -110,7 +110,7 @@ impl Outline {
 
     /// Whether a file has a say about a table. Other things stay if it does not mention them.
     fn is_about(&self, name: &str) -> bool {
-        match list_of(name) {
+        match list_name(name) {
             "limit" | "fee" | "schedule" | "calendar" => true,
             "tick_table" => false,
             _ => self.tables.contains_key(name),
@@ -129,7 +129,7 @@ impl Outline {
             for (key, value) in keys {
                 let is_logs = match key.as_str() {
                     "last_split" => has_last,
-                    "open_orders_max" => list_of(name) == "firm" && value == "0",
+                    "open_orders_max" => list_name(name) == "firm" && value == "0",
                     key => key == "renamed_from",
                 };
                 if let Some(logged) = log.get(name, key).filter(|_| is_logs) {
@@ -141,7 +141,7 @@ impl Outline {
     }
 }
 
-fn list_of(name: &str) -> &str {
+fn list_name(name: &str) -> &str {
     name.split(' ').next().unwrap_or(name)
 }
 
@@ -162,7 +162,7 @@ impl Market {
         let mut conflicts = Vec::new();
         for (name, key) in file.keys_with(log) {
             let [ours, was, theirs] = [&file, &base, log].map(|it| it.get(name, key));
-            if list_of(name) == "tick_table" {
+            if list_name(name) == "tick_table" {
                 merged.set(name, key, ours.or(theirs));
             } else if ours == theirs || theirs == was {
                 merged.set(name, key, ours);
@@ -206,7 +206,7 @@ impl Market {
 impl fmt::Display for Outline {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         for name in &self.names {
-            match list_of(name) {
+            match list_name(name) {
                 "market" => {}
                 "calendar" => writeln!(f, "\n[calendar]")?,
                 list => writeln!(f, "\n[[{list}]]")?,

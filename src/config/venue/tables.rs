@@ -15,7 +15,7 @@ use super::{
 };
 use crate::access::networks;
 use crate::error::{ConfigError, Source};
-use crate::table::{in_range, non_empty_path, parsed, quoted};
+use crate::values::{in_range, non_empty_path, parsed, quoted};
 use crate::{Backend, Companions, Config, Reporter, Retention};
 
 const JOURNAL_MIB_MAX: u64 = 65_536;

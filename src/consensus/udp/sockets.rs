@@ -45,7 +45,7 @@ impl Sockets {
             unreachable!("the socket is of IPv4")
         };
         let datagram_bytes = config.datagram_bytes();
-        let segments = segment_at(&own, datagram_bytes);
+        let segments = set_segmentation(&own, datagram_bytes);
         Ok(Self { own, address, group: None, segments, datagram_bytes })
     }
 
@@ -83,8 +83,8 @@ impl Sockets {
     }
 }
 
-fn segment_at(socket: &UdpSocket, bytes: usize) -> bool {
-    u16::try_from(bytes).is_ok_and(|bytes| datagrams::segment_at(socket, bytes).is_ok())
+fn set_segmentation(socket: &UdpSocket, bytes: usize) -> bool {
+    u16::try_from(bytes).is_ok_and(|bytes| datagrams::set_segmentation(socket, bytes).is_ok())
 }
 
 /// A socket filter (classic BPF) that drops the datagrams of `sender`.
@@ -143,7 +143,7 @@ impl Wire for Sockets {
         let datagram_bytes = batch.datagram_bytes();
         if self.datagram_bytes != datagram_bytes {
             self.datagram_bytes = datagram_bytes;
-            self.segments = segment_at(&self.own, datagram_bytes);
+            self.segments = set_segmentation(&self.own, datagram_bytes);
         }
         let mut next = Cursor { parcel: 0, offset: 0 };
         while next.parcel < batch.parcels().len() {
@@ -157,7 +157,7 @@ impl Wire for Sockets {
                 Err(error) if self.segments && may_concern_segments(&error) => {
                     self.segments = false;
                     // This cannot fail for a socket that has accepted the option before.
-                    let _ = datagrams::segment_at(&self.own, 0);
+                    let _ = datagrams::set_segmentation(&self.own, 0);
                 }
                 Err(error) => {
                     let is_full = error.kind() == ErrorKind::WouldBlock;

@@ -17,7 +17,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::json;
 use sha2::{Digest as _, Sha256};
 
-use crate::Passed;
+use crate::WalkStart;
 
 /// Name of the manifest's file.
 pub const MANIFEST: &str = "manifest.json";
@@ -235,12 +235,12 @@ pub fn is_session(directory: &Path) -> bool {
 /// The text of the reporter's file: for the event log and the command log, the last record in the
 /// database, and its frame.
 #[must_use]
-pub fn reported_text(events: (u64, Passed), commands: (u64, Passed)) -> String {
-    let part = |(last_sequence, (frame, hash)): (u64, Passed)| {
+pub fn reported_text(events: WalkStart, commands: WalkStart) -> String {
+    let part = |WalkStart { frame, after, hash }| {
         json!({
-            "last_sequence": last_sequence,
+            "last_sequence": after,
             "sealed_below": frame.0,
-            "hash_after": format!("{hash:016x}"),
+            "hash_after": format!("{:016x}", hash.unwrap_or_default()),
         })
     };
     json!({ "events": part(events), "commands": part(commands) }).to_string()

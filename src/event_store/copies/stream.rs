@@ -160,7 +160,8 @@ mod tests {
                 assert_eq!(frame.records().count(), nth + found);
             }
             assert_eq!(found, 3 - nth);
-            assert_eq!(walk.last(), (starts[2].frame, starts[2].hash.unwrap()));
+            assert_eq!(walk.last().frame, starts[2].frame);
+            assert_eq!(Some(walk.last().hash), starts[2].hash);
         }
         let mut of_another = starts[1];
         of_another.hash = Some(1);

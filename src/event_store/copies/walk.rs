@@ -60,8 +60,14 @@ impl WalkStart {
     pub const BEGINNING: Self = Self { frame: Position::FIRST, after: 0, hash: None };
 }
 
-/// A frame that a walk has passed: where it starts, and a chain hash next to it.
-pub type Passed = (Position, u64);
+/// A frame that a walk has passed.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Passed {
+    /// Where the frame starts.
+    pub frame: Position,
+    /// The chain hash before the first frame of a walk, or after the last one.
+    pub hash: u64,
+}
 
 /// A walk over the frames of a log, or of a copy.
 #[derive(Debug)]
@@ -96,7 +102,7 @@ impl LogWalk {
     pub fn resume(path: &Path, log: &Reader, start: WalkStart) -> Result<Option<Self>, WalkError> {
         if let Some(expected) = start.hash {
             let mut earlier = Self::new(path, log, start)?;
-            if earlier.next_frame()?.is_none() || earlier.last.1 != expected {
+            if earlier.next_frame()?.is_none() || earlier.last.hash != expected {
                 return Ok(None);
             }
         }
@@ -114,8 +120,8 @@ impl<F: Frames> LogWalk<F> {
     /// A walk over `frames`, the first of which is the one at `start`. Errors call them `path`.
     #[must_use]
     pub fn over(path: &Path, frames: F, start: WalkStart) -> Self {
-        let (path, last) = (path.to_owned(), (start.frame, start.hash.unwrap_or_default()));
-        Self { path, frames, start, first: None, last, next_sequence: 0 }
+        let last = Passed { frame: start.frame, hash: start.hash.unwrap_or_default() };
+        Self { path: path.to_owned(), frames, start, first: None, last, next_sequence: 0 }
     }
 
     /// The log's directory.
@@ -164,12 +170,12 @@ impl<F: Frames> LogWalk<F> {
         let sequence = header.first_sequence;
         let damaged = |what: String| WalkError::Damaged { path: self.path.clone(), sequence, what };
         header.check_payload(payload).map_err(|error| damaged(error.to_string()))?;
-        let follows = header.previous_hash == self.last.1 && sequence == self.next_sequence;
+        let follows = header.previous_hash == self.last.hash && sequence == self.next_sequence;
         if self.first.is_some() && !follows {
             return Err(damaged("its frame does not continue the log".to_owned()));
         }
-        self.first.get_or_insert((header.start, header.previous_hash));
-        self.last = (header.start, chain_hash(header, payload));
+        self.first.get_or_insert(Passed { frame: header.start, hash: header.previous_hash });
+        self.last = Passed { frame: header.start, hash: chain_hash(header, payload) };
         self.next_sequence = sequence + u64::from(header.count);
         Ok(Some(frame))
     }

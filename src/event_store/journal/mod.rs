@@ -13,6 +13,17 @@
 //! journal. A *run* begins with synced segments and an empty journal. Within a run the log only
 //! grows. When consensus truncates the log (a *cut*), a new run begins, so the journal needs no
 //! record of the cut.
+//!
+//! While the journal is on, these positions say how far the log has come, from the newest to the
+//! oldest:
+//!
+//! 1. `announced`: the writer has told the journal's thread of the frames up to here.
+//! 2. `written`: the thread has made them durable. It may pass `announced`, because it reads the
+//!    end of the log itself.
+//! 3. `journaled`: the thread has told the writer so. Orders are confirmed up to here.
+//! 4. `synced` and `checkpoint`: the segments are durable up to the later of the two. The thread
+//!    moves the first when a run begins or the journal is full, and a checkpoint moves the second.
+//! 5. `durable`: the control file vouches for the segments up to here. The checkpoints begin there.
 
 mod file;
 mod format;
@@ -134,7 +145,7 @@ impl Journal {
             journaled = end;
         }
 
-        let directory = log.log.memory.directory();
+        let directory = log.directory();
         let file = JournalFile::open(directory, header)?;
         let shared = Arc::new(Shared {
             path: directory.join(JOURNAL_FILE),

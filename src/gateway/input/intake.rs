@@ -68,6 +68,13 @@ struct MessageRead {
     work: usize,
 }
 
+impl MessageRead {
+    /// An attempt that has read no packet. It counts as one message.
+    const fn without_packet(state: SpanState) -> Self {
+        Self { state, work: 1 }
+    }
+}
+
 /// The result of reading the first entry of the queue.
 #[derive(Clone, Copy, Debug)]
 struct EntryRead {
@@ -188,7 +195,7 @@ impl Core {
 /// Reading the queue.
 impl Core {
     /// Reads the queue from its first entry on, as far as the duty cycle and the window allow.
-    /// Returns the number of messages read.
+    /// Returns the work that it has done, in the units of [`MessageRead::work`].
     pub(crate) fn read_arrivals<T: Transport>(&mut self, transport: &mut T) -> usize {
         debug_assert!(self.leadership.serves(), "only the leader's gateways make commands");
         let mut work = 0;
@@ -313,10 +320,9 @@ impl Core {
     fn read_message<T: Transport>(&mut self, span: Span, transport: &mut T) -> MessageRead {
         let Span { slot, end, arrived } = span;
         let now = self.now;
-        let unread = |state| MessageRead { state, work: 1 };
         let id = match self.check_session(span, transport) {
             Continue(id) => id,
-            Break(state) => return unread(state),
+            Break(state) => return MessageRead::without_packet(state),
         };
         let connection = self.connections[slot as usize].as_mut().expect("it was just checked");
 
@@ -325,9 +331,13 @@ impl Core {
         let bytes = transport.received(id);
         let bytes = &bytes[..bytes.len().min(span_bytes).min(PACKET_BYTES_MAX)];
         let Received { consumed, packets, request } = match connection.session.receive(now, bytes) {
-            Ok(Received { consumed: 0, .. }) => return unread(SpanState::Exhausted),
+            Ok(Received { consumed: 0, .. }) => {
+                return MessageRead::without_packet(SpanState::Exhausted);
+            }
             Ok(received) => received,
-            Err(violation) => return unread(self.end_violation(slot, violation, transport)),
+            Err(violation) => {
+                return MessageRead::without_packet(self.end_violation(slot, violation, transport));
+            }
         };
         connection.throttle.spend(packets, arrived);
         connection.input.consume(length(consumed));
@@ -335,42 +345,48 @@ impl Core {
         // Heartbeats and debug packets are work too, or a flood of them would prolong the cycle.
         let is_only_a_request = packets <= 1 && request.is_some();
         let work = if is_only_a_request { 1 } else { 1 + consumed / BYTES_PER_MESSAGE };
-        let read = |state| MessageRead { state, work };
 
-        match request {
-            None => {}
-            Some(Request::Message(message)) => {
-                if let LoginState::Up { port, epoch } = connection.login {
-                    // A firm that is stopped may send only a limited number of requests.
-                    if !self.stopped.take(port, message, &self.ports, now) {
-                        return read(self.end_flood_in_queue(slot, TOO_MANY_REQUESTS, transport));
+        let state = 'request: {
+            match request {
+                None => {}
+                Some(Request::Message(message)) => {
+                    if let LoginState::Up { port, epoch } = connection.login {
+                        // A firm that is stopped may send only a limited number of requests.
+                        if !self.stopped.take(port, message, &self.ports, now) {
+                            break 'request self.end_flood_in_queue(
+                                slot,
+                                TOO_MANY_REQUESTS,
+                                transport,
+                            );
+                        }
+                        let origin = Origin { port, epoch, arrived };
+                        match self.make_command(message, origin) {
+                            Ok(Written::Lines(size)) => self.push_command(size, origin, transport),
+                            Ok(Written::Ignored) => {}
+                            Err(why) => break 'request self.end_violation(slot, why, transport),
+                        }
                     }
-                    let origin = Origin { port, epoch, arrived };
-                    match self.make_command(message, origin) {
-                        Ok(Written::Lines(size)) => self.push_command(size, origin, transport),
-                        Ok(Written::Ignored) => {}
-                        Err(why) => return read(self.end_violation(slot, why, transport)),
+                }
+                Some(Request::Login(login)) => {
+                    // Consumed first, because a refusal reads the packet after the login.
+                    transport.consume(id, consumed);
+                    break 'request self.read_login(slot, &login, arrived, transport);
+                }
+                Some(Request::Logout) => {
+                    self.disconnect(slot, DownReason::Logout, transport);
+                    break 'request SpanState::LeftQueue;
+                }
+                Some(Request::Question(text)) => {
+                    if let Some(question) = Question::parse(text) {
+                        self.answer(slot, question, transport);
                     }
                 }
             }
-            Some(Request::Login(login)) => {
-                // Consumed first, because a refusal reads the packet after the login.
-                transport.consume(id, consumed);
-                return read(self.read_login(slot, &login, arrived, transport));
-            }
-            Some(Request::Logout) => {
-                self.disconnect(slot, DownReason::Logout, transport);
-                return read(SpanState::LeftQueue);
-            }
-            Some(Request::Question(text)) => {
-                if let Some(question) = Question::parse(text) {
-                    self.answer(slot, question, transport);
-                }
-            }
-        }
-        // Only now, because the request borrows the connection's buffer.
-        transport.consume(id, consumed);
-        read(if consumed == span_bytes { SpanState::Exhausted } else { SpanState::HasMore })
+            // Only now, because the request borrows the connection's buffer.
+            transport.consume(id, consumed);
+            if consumed == span_bytes { SpanState::Exhausted } else { SpanState::HasMore }
+        };
+        MessageRead { state, work }
     }
 
     /// Writes the command for a message into `self.command`.

@@ -303,7 +303,7 @@ fn report_all(node: &Node) {
         while let Some(frame) = walk.next_frame().unwrap() {
             last = frame.header.first_sequence + u64::from(frame.header.count) - 1;
         }
-        (last, walk.last())
+        WalkStart { frame: walk.last().frame, after: last, hash: Some(walk.last().hash) }
     });
     fs::write(node.site.logs.join(REPORTED_FILE), reported_text(events, commands)).unwrap();
 }

@@ -34,7 +34,7 @@ impl Report {
         for Row { key, label, times } in rows {
             self.text += &line(label, &PERCENTILES.map(|(_, share)| times.micros_text(share)));
             self.json[name][key] = times.json();
-            self.json[name][key]["p9999_ns"] = json!(times.counted_at(0.9999));
+            self.json[name][key]["p9999_ns"] = json!(times.quantile_if_any(0.9999));
             if times.is_empty() {
                 continue;
             }

@@ -40,7 +40,7 @@ pub(super) struct Held {
 impl Held {
     pub(super) fn keeps_up(&self, rate: u64) -> bool {
         let is_prompt = |times: &Distribution| {
-            times.counted_at(0.5).is_some_and(|median| median < nanos(MEDIAN_MAX))
+            times.quantile_if_any(0.5).is_some_and(|median| median < nanos(MEDIAN_MAX))
                 && times.max() < nanos(WAIT_MAX)
         };
         self.per_second >= Some(rate * SENT_PERCENT_MIN / 100)

@@ -344,7 +344,7 @@ impl Step {
         }
         for (door, times) in &held.times {
             json[door] = times.json();
-            json[door]["p9999_ns"] = json!(times.counted_at(0.9999));
+            json[door]["p9999_ns"] = json!(times.quantile_if_any(0.9999));
         }
         json
     }

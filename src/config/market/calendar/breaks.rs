@@ -7,7 +7,7 @@ use rialto_protocol::types::{Date, Nanos};
 use super::{TradingCalendar, spans};
 use crate::Zone;
 use crate::error::{ConfigError, Source};
-use crate::table::quoted;
+use crate::values::quoted;
 
 /// Keeps the calendar inside one row of the registry.
 const BREAKS_MAX: usize = 16;

@@ -16,7 +16,7 @@ use super::outline::LISTED;
 use super::schedule::parse_time;
 use crate::Zone;
 use crate::error::{ConfigError, Source};
-use crate::table::quoted;
+use crate::values::quoted;
 
 const DAY_S: u64 = 86_400;
 const WEEKDAYS: [&str; 7] =

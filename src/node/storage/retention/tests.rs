@@ -2,6 +2,7 @@
 
 use std::fs;
 
+use rialto_event_store::WalkStart;
 use rialto_event_store::manifest::{REPORTED_FILE, reported_text};
 use rialto_event_store::{LogKind, Options};
 use rialto_protocol::types::command::{CommandHeader, Tick};
@@ -130,7 +131,7 @@ fn the_reporter_tells_how_far_its_database_has_the_logs() {
     };
     assert_eq!(told(""), Ok(0));
     let text = |hash| {
-        let part = (3, (Position(start), hash));
+        let part = WalkStart { frame: Position(start), after: 3, hash: Some(hash) };
         reported_text(part, part)
     };
     assert_eq!(told(&text(hash)), Ok(start));

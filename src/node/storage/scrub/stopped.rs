@@ -74,7 +74,9 @@ fn repair(
     };
     if let Some((directory, _, known)) = stored(LogKind::Commands) {
         // A reader that opens the log before the node does also reports an unfinished write.
-        reports.retain(|it| it.kind == LogKind::Events || it.position < known || names(error, it));
+        reports.retain(|it| {
+            it.kind == LogKind::Events || it.position < known || is_refusal_for(error, it)
+        });
         // Now, because the operator may repair the log by hand if no other host does.
         let is_damaged = reports.iter().any(|it| it.kind == LogKind::Commands);
         if is_damaged && !other_hosts(&control).is_empty() {
@@ -103,7 +105,7 @@ fn repair(
 }
 
 /// Whether `error` is the refusal of a log with the damage of this report.
-fn names(error: &NodeError, report: &Report) -> bool {
+fn is_refusal_for(error: &NodeError, report: &Report) -> bool {
     let NodeError::Store(StoreError::Damaged { position, .. }) = error else { return false };
     *position == report.position
 }

@@ -167,7 +167,7 @@ pub fn send<'a>(
 ///
 /// # Errors
 /// An error of the operating system.
-pub fn segment_at(socket: &UdpSocket, bytes: u16) -> io::Result<()> {
+pub fn set_segmentation(socket: &UdpSocket, bytes: u16) -> io::Result<()> {
     set_option(socket, (libc::SOL_UDP, libc::UDP_SEGMENT), bytes.into())
 }
 
@@ -379,7 +379,7 @@ mod tests {
     #[test]
     fn a_segmented_payload_arrives_as_separate_datagrams() {
         let ((near, from), (far, to)) = (socket(), socket());
-        segment_at(&near, 4).unwrap();
+        set_segmentation(&near, 4).unwrap();
         assert_eq!(send(&near, [(to, &b"0123456789"[..])].into_iter()).unwrap(), 1);
         let parts = ["0123", "4567", "89"].map(|part| (from, part.as_bytes().to_vec()));
         assert_eq!(take(&far, 3), parts);
@@ -388,7 +388,7 @@ mod tests {
     #[test]
     fn coalesced_datagrams_are_separated_again() {
         let ((near, from), (far, to)) = (socket(), socket());
-        segment_at(&near, 4).unwrap();
+        set_segmentation(&near, 4).unwrap();
         coalesce(&far);
         let sends = ["0123456789", "", "abcdefgh", "z"].map(|text| (to, text.as_bytes()));
         assert_eq!(send(&near, sends.into_iter()).unwrap(), 4);

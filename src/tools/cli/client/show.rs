@@ -17,9 +17,17 @@ pub(super) fn timestamp(message: &Outbound<'_>) -> Option<u64> {
         Outbound::Replaced(m, _) => m.timestamp,
         Outbound::Executed(m, _) => m.timestamp,
         Outbound::Canceled(m, _) => m.timestamp,
+        Outbound::BrokenTrade(m, _) => m.timestamp,
+        Outbound::TradeCorrection(m, _) => m.timestamp,
+        Outbound::AiqCanceled(m, _) => m.timestamp,
         Outbound::Rejected(m, _) => m.timestamp,
+        Outbound::CancelRejected(m, _) => m.timestamp,
+        Outbound::Restated(m, _) => m.timestamp,
+        Outbound::Modified(m, _) => m.timestamp,
+        Outbound::MassCanceled(m, _) => m.timestamp,
+        Outbound::EntryAnswer(m, _) => m.timestamp,
         Outbound::AccountAnswer(m, _) => m.timestamp,
-        _ => return None,
+        Outbound::NotBuilt(_) => return None,
     };
     Some(timestamp.get())
 }
@@ -36,125 +44,105 @@ const fn state(order_state: u8) -> &'static str {
 
 /// A line of text for people.
 pub(super) fn text(sequence: u64, message: &Outbound<'_>, decimals: u8) -> String {
-    let (timestamp, what) = match message {
-        Outbound::SystemEvent(m) => (m.timestamp, format!("system    {}", system_event(m.code))),
-        Outbound::Accepted(m, _) => (
-            m.timestamp,
-            format!(
-                "accepted  ref {} {} {} {} at {} as order {}{}",
-                m.user_ref_num,
-                side(m.side),
-                m.quantity,
-                m.symbol,
-                limit(m.price.get(), decimals),
-                m.order_ref,
-                state(m.order_state),
-            ),
+    let what = summary(message, decimals);
+    match timestamp(message) {
+        Some(time) => {
+            format!("{sequence} {} {what}{}", show_time(time), remarks(message, decimals))
+        }
+        None => format!("{sequence} {what}"),
+    }
+}
+
+fn summary(message: &Outbound<'_>, decimals: u8) -> String {
+    match message {
+        Outbound::SystemEvent(m) => format!("system    {}", system_event(m.code)),
+        Outbound::Accepted(m, _) => format!(
+            "accepted  ref {} {} {} {} at {} as order {}{}",
+            m.user_ref_num,
+            side(m.side),
+            m.quantity,
+            m.symbol,
+            limit(m.price.get(), decimals),
+            m.order_ref,
+            state(m.order_state),
         ),
-        Outbound::Replaced(m, _) => (
-            m.timestamp,
-            format!(
-                "{} ref {} {} {} {} at {} as order {}{}",
-                replaced(m),
-                m.user_ref_num,
-                side(m.side),
-                m.quantity,
-                m.symbol,
-                limit(m.price.get(), decimals),
-                m.order_ref,
-                state(m.order_state),
-            ),
+        Outbound::Replaced(m, _) => format!(
+            "{} ref {} {} {} {} at {} as order {}{}",
+            replaced(m),
+            m.user_ref_num,
+            side(m.side),
+            m.quantity,
+            m.symbol,
+            limit(m.price.get(), decimals),
+            m.order_ref,
+            state(m.order_state),
         ),
-        Outbound::Executed(m, _) => (
-            m.timestamp,
-            format!(
-                "executed  ref {} {} at {} match {} ({})",
-                m.user_ref_num,
-                m.quantity,
-                show_price(m.price.get(), decimals),
-                m.match_number,
-                liquidity(m.liquidity),
-            ),
+        Outbound::Executed(m, _) => format!(
+            "executed  ref {} {} at {} match {} ({})",
+            m.user_ref_num,
+            m.quantity,
+            show_price(m.price.get(), decimals),
+            m.match_number,
+            liquidity(m.liquidity),
         ),
-        Outbound::Canceled(m, _) => (
-            m.timestamp,
-            format!(
-                "canceled  ref {} {} ({})",
-                m.user_ref_num,
-                m.quantity,
-                cancel_reason(m.reason)
-            ),
+        Outbound::Canceled(m, _) => {
+            format!("canceled  ref {} {} ({})", m.user_ref_num, m.quantity, cancel_reason(m.reason))
+        }
+        Outbound::BrokenTrade(m, _) => format!(
+            "broken    ref {} match {} ({})",
+            m.user_ref_num,
+            m.match_number,
+            bust_reason(m.reason)
         ),
-        Outbound::BrokenTrade(m, _) => (
-            m.timestamp,
-            format!(
-                "broken    ref {} match {} ({})",
-                m.user_ref_num,
-                m.match_number,
-                bust_reason(m.reason)
-            ),
+        Outbound::TradeCorrection(m, _) => format!(
+            "corrected ref {} {} at {} match {} ({})",
+            m.user_ref_num,
+            m.quantity,
+            show_price(m.price.get(), decimals),
+            m.match_number,
+            bust_reason(m.reason)
         ),
-        Outbound::TradeCorrection(m, _) => (
-            m.timestamp,
-            format!(
-                "corrected ref {} {} at {} match {} ({})",
-                m.user_ref_num,
-                m.quantity,
-                show_price(m.price.get(), decimals),
-                m.match_number,
-                bust_reason(m.reason)
-            ),
+        Outbound::AiqCanceled(m, _) => format!(
+            "canceled  ref {} {} ({}, {} prevented @{})",
+            m.user_ref_num,
+            m.quantity,
+            cancel_reason(m.reason),
+            m.prevented,
+            show_price(m.price.get(), decimals)
         ),
-        Outbound::AiqCanceled(m, _) => (
-            m.timestamp,
-            format!(
-                "canceled  ref {} {} ({}, {} prevented @{})",
-                m.user_ref_num,
-                m.quantity,
-                cancel_reason(m.reason),
-                m.prevented,
-                show_price(m.price.get(), decimals)
-            ),
-        ),
-        Outbound::Rejected(m, _) => (
-            m.timestamp,
-            format!("rejected  ref {} ({})", m.user_ref_num, reject_reason(m.reason.get())),
-        ),
+        Outbound::Rejected(m, _) => {
+            format!("rejected  ref {} ({})", m.user_ref_num, reject_reason(m.reason.get()))
+        }
         Outbound::CancelRejected(m, _) => {
             let how = if m.kind == CancelRejected::PENDING { "pending  " } else { "rejected " };
-            (m.timestamp, format!("{how} cancel of ref {}", m.user_ref_num))
+            format!("{how} cancel of ref {}", m.user_ref_num)
         }
         Outbound::Restated(m, options) => {
             let shown = Options::parse(options).unwrap_or_default();
-            (
-                m.timestamp,
-                format!(
-                    "restated  ref {} shows {} as order {}",
-                    m.user_ref_num, shown.display_quantity, shown.secondary_ref
-                ),
+            format!(
+                "restated  ref {} shows {} as order {}",
+                m.user_ref_num, shown.display_quantity, shown.secondary_ref
             )
         }
-        Outbound::Modified(m, _) => (
-            m.timestamp,
-            format!("modified  ref {} {} {} left", m.user_ref_num, side(m.side), m.quantity),
-        ),
+        Outbound::Modified(m, _) => {
+            format!("modified  ref {} {} {} left", m.user_ref_num, side(m.side), m.quantity)
+        }
         Outbound::MassCanceled(m, _) => {
             let symbol = m.symbol.text();
             let what = if symbol.is_empty() { "all" } else { &symbol };
             let whose = if m.firm == FirmCode::ALL_PORTS { "the firm" } else { "the port" };
-            (m.timestamp, format!("canceling ref {} {what} of {whose}", m.user_ref_num))
+            format!("canceling ref {} {what} of {whose}", m.user_ref_num)
         }
         Outbound::EntryAnswer(m, _) => {
             let how = if m.kind == EntryAnswer::ENABLED { "enabled" } else { "disabled" };
             let whom = if m.firm == FirmCode::ALL_PORTS { "the firm" } else { "the port" };
-            (m.timestamp, format!("entry     ref {} {how} for {whom}", m.user_ref_num))
+            format!("entry     ref {} {how} for {whom}", m.user_ref_num)
         }
         Outbound::AccountAnswer(m, _) => {
-            (m.timestamp, format!("account   next ref {}", m.next_user_ref_num))
+            format!("account   next ref {}", m.next_user_ref_num)
         }
-        Outbound::NotBuilt(kind) => return format!("{sequence} message of type {kind:#04x}"),
-    };
-    format!("{sequence} {} {what}{}", show_time(timestamp.get()), remarks(message, decimals))
+        Outbound::NotBuilt(kind) => format!("message of type {kind:#04x}"),
+    }
 }
 
 fn replaced(m: &Replaced) -> String {
@@ -188,8 +176,11 @@ fn conditions_of(message: &Outbound<'_>) -> (Conditions, Option<OrderRef>) {
 
 /// A JSON object for programs. Prices are integers, as on the wire.
 pub(super) fn json(sequence: u64, message: &Outbound<'_>) -> Value {
-    let (mut object, (conditions, first)) = (fields(sequence, message), conditions_of(message));
+    let mut object = fields(message);
+    let (conditions, first) = conditions_of(message);
     let more = [
+        ("sequence", Some(sequence)),
+        ("timestamp", timestamp(message)),
         ("stop_price", conditions.stop().map(|it| it.0)),
         ("last_date", conditions.date().map(u64::from)),
         ("first_order_ref", first.map(|it| it.0)),
@@ -200,14 +191,14 @@ pub(super) fn json(sequence: u64, message: &Outbound<'_>) -> Value {
     object
 }
 
-fn fields(sequence: u64, message: &Outbound<'_>) -> Value {
+fn fields(message: &Outbound<'_>) -> Value {
     match message {
         Outbound::SystemEvent(m) => json!({
-            "sequence": sequence, "type": "system_event", "timestamp": m.timestamp.get(),
+            "type": "system_event",
             "code": char::from(m.code).to_string(),
         }),
         Outbound::Accepted(m, _) => json!({
-            "sequence": sequence, "type": "accepted", "timestamp": m.timestamp.get(),
+            "type": "accepted",
             "user_ref_num": m.user_ref_num.get(), "side": char::from(m.side).to_string(),
             "quantity": m.quantity.get(), "symbol": m.symbol.text(), "price": m.price.get(),
             "time_in_force": char::from(m.time_in_force).to_string(),
@@ -216,7 +207,7 @@ fn fields(sequence: u64, message: &Outbound<'_>) -> Value {
             "cl_ord_id": m.cl_ord_id.text(),
         }),
         Outbound::Replaced(m, _) => json!({
-            "sequence": sequence, "type": "replaced", "timestamp": m.timestamp.get(),
+            "type": "replaced",
             "orig_user_ref_num": m.orig_user_ref_num.get(),
             "user_ref_num": m.user_ref_num.get(), "side": char::from(m.side).to_string(),
             "quantity": m.quantity.get(), "symbol": m.symbol.text(), "price": m.price.get(),
@@ -226,42 +217,41 @@ fn fields(sequence: u64, message: &Outbound<'_>) -> Value {
             "cl_ord_id": m.cl_ord_id.text(),
         }),
         Outbound::Executed(m, _) => json!({
-            "sequence": sequence, "type": "executed", "timestamp": m.timestamp.get(),
+            "type": "executed",
             "user_ref_num": m.user_ref_num.get(), "quantity": m.quantity.get(),
             "price": m.price.get(), "liquidity": char::from(m.liquidity).to_string(),
             "match_number": m.match_number.get(),
         }),
         Outbound::Canceled(m, _) => json!({
-            "sequence": sequence, "type": "canceled", "timestamp": m.timestamp.get(),
+            "type": "canceled",
             "user_ref_num": m.user_ref_num.get(), "quantity": m.quantity.get(),
             "reason": char::from(m.reason).to_string(),
         }),
         Outbound::BrokenTrade(m, _) => json!({
-            "sequence": sequence, "type": "broken_trade", "timestamp": m.timestamp.get(),
+            "type": "broken_trade",
             "user_ref_num": m.user_ref_num.get(), "match_number": m.match_number.get(),
             "reason": char::from(m.reason).to_string(), "cl_ord_id": m.cl_ord_id.text(),
         }),
         Outbound::TradeCorrection(m, _) => json!({
-            "sequence": sequence, "type": "trade_correction", "timestamp": m.timestamp.get(),
+            "type": "trade_correction",
             "user_ref_num": m.user_ref_num.get(), "quantity": m.quantity.get(),
             "price": m.price.get(), "liquidity": char::from(m.liquidity).to_string(),
             "match_number": m.match_number.get(), "reason": char::from(m.reason).to_string(),
             "cl_ord_id": m.cl_ord_id.text(),
         }),
         Outbound::AiqCanceled(m, _) => json!({
-            "sequence": sequence, "type": "aiq_canceled", "timestamp": m.timestamp.get(),
+            "type": "aiq_canceled",
             "user_ref_num": m.user_ref_num.get(), "quantity": m.quantity.get(),
             "reason": char::from(m.reason).to_string(), "prevented": m.prevented.get(),
             "price": m.price.get(), "liquidity": char::from(m.liquidity).to_string(),
             "strategy": char::from(m.strategy).to_string(),
         }),
         Outbound::Rejected(m, _) => json!({
-            "sequence": sequence, "type": "rejected", "timestamp": m.timestamp.get(),
+            "type": "rejected",
             "user_ref_num": m.user_ref_num.get(), "reason": m.reason.get(),
             "cl_ord_id": m.cl_ord_id.text(),
         }),
         Outbound::CancelRejected(m, _) => json!({
-            "sequence": sequence, "timestamp": m.timestamp.get(),
             "type": if m.kind == CancelRejected::PENDING {
                 "cancel_pending"
             } else {
@@ -272,32 +262,32 @@ fn fields(sequence: u64, message: &Outbound<'_>) -> Value {
         Outbound::Restated(m, options) => {
             let shown = Options::parse(options).unwrap_or_default();
             json!({
-                "sequence": sequence, "type": "restated", "timestamp": m.timestamp.get(),
+                "type": "restated",
                 "user_ref_num": m.user_ref_num.get(), "reason": char::from(m.reason).to_string(),
                 "display_quantity": shown.display_quantity,
                 "secondary_order_ref": shown.secondary_ref,
             })
         }
         Outbound::Modified(m, _) => json!({
-            "sequence": sequence, "type": "modified", "timestamp": m.timestamp.get(),
+            "type": "modified",
             "user_ref_num": m.user_ref_num.get(), "side": char::from(m.side).to_string(),
             "quantity": m.quantity.get(),
         }),
         Outbound::MassCanceled(m, _) => json!({
-            "sequence": sequence, "type": "mass_canceled", "timestamp": m.timestamp.get(),
+            "type": "mass_canceled",
             "user_ref_num": m.user_ref_num.get(), "firm": m.firm.text(), "symbol": m.symbol.text(),
         }),
         Outbound::EntryAnswer(m, _) => json!({
-            "sequence": sequence, "type": "order_entry", "timestamp": m.timestamp.get(),
+            "type": "order_entry",
             "user_ref_num": m.user_ref_num.get(), "firm": m.firm.text(),
             "enabled": m.kind == EntryAnswer::ENABLED,
         }),
         Outbound::AccountAnswer(m, _) => json!({
-            "sequence": sequence, "type": "account", "timestamp": m.timestamp.get(),
+            "type": "account",
             "next_user_ref_num": m.next_user_ref_num.get(),
         }),
         Outbound::NotBuilt(kind) => {
-            json!({ "sequence": sequence, "type": char::from(*kind).to_string() })
+            json!({ "type": char::from(*kind).to_string() })
         }
     }
 }

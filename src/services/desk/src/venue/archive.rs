@@ -71,7 +71,7 @@ impl Day {
                     }
                 }
             }
-            if hash.replace(walk.last().1).is_some_and(|before| before != walk.first().1) {
+            if hash.replace(walk.last().hash).is_some_and(|before| before != walk.first().hash) {
                 return Err(damaged("it does not continue the file before it".to_owned()));
             }
         }

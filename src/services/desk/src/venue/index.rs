@@ -166,13 +166,13 @@ impl AuditLog {
 
     /// The ranges of events whose audit rows this host lacks.
     pub(crate) fn missing(&self) -> Result<Vec<RangeInclusive<u64>>, DeskError> {
-        let mut missing = self.unsearched()?;
+        let mut missing = self.unsearched_ranges()?;
         let unreadable = self.numbers("SELECT sequence FROM batches WHERE json IS NULL")?;
         missing.extend(unreadable.into_iter().map(|event| event..=event));
         Ok(missing)
     }
 
-    fn unsearched(&self) -> Result<Vec<RangeInclusive<u64>>, DeskError> {
+    fn unsearched_ranges(&self) -> Result<Vec<RangeInclusive<u64>>, DeskError> {
         let Some(mut next) = self.index.ledger.audit_begins()? else { return Ok(Vec::new()) };
         let firsts = self.numbers("SELECT first FROM searched ORDER BY first")?;
         let lasts = self.numbers("SELECT last FROM searched ORDER BY first")?;
@@ -193,7 +193,7 @@ pub(crate) fn read_archive<L: std::ops::DerefMut<Target = AuditLog>>(
     archived: impl FnOnce() -> Vec<archive::Day>,
     borrow: impl Fn() -> L,
 ) -> Result<(), DeskError> {
-    let gaps = borrow().unsearched()?;
+    let gaps = borrow().unsearched_ranges()?;
     if gaps.is_empty() {
         return Ok(());
     }

@@ -2,6 +2,7 @@
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
+use std::sync::mpsc::Sender;
 use std::time::{Duration, Instant};
 use std::{env, fs, io, thread};
 
@@ -101,13 +102,14 @@ impl Args {
 
 pub(crate) fn run(args: &Args) -> Result<(), ReportError> {
     let (settings, database) = args.settings()?;
-    let (args, own) = (&settings, settings.archive.as_deref());
+    let args = &settings;
+    let own_archive = args.archive.as_deref();
     match &args.venue {
         Some(venue) => become_owner(&venue.state(Program::Reporter)),
         None => become_owner_of(&database),
     }
     if args.once {
-        store(args, own, &database, None).map_err(|error| error.given(own))?;
+        store_once(args, &database).map_err(|error| error.given(own_archive))?;
         if let Err(error) = Keeper::open(&database).and_then(|mut keeper| keeper.close_days()) {
             say(&format!("cannot close an old day: {error}"));
         }
@@ -121,17 +123,19 @@ pub(crate) fn run(args: &Args) -> Result<(), ReportError> {
     // A host that was away for longer than the others keep their days needs the copies.
     let kept = args.venue.as_ref().and_then(|venue| venue.kept_days.as_ref());
     let copies = kept.map(|kept| kept.1.as_path());
-    let mut archive = own;
+    let mut archive = own_archive;
     let stored = loop {
-        match store(args, archive, &database, Some(&mut watch)) {
+        match follow(args, archive, &database, &mut watch) {
             // A host that has joined a venue gets these events with the archive of their day.
             Err(error @ ReportError::Hole { needed, .. }) if args.venue.is_some() => {
                 let is_next =
-                    |path: &&Path| needed > 1 && archive == own && path.read_dir().is_ok();
-                archive = copies.filter(is_next).or(own);
-                match own.map_or(Ok(false), |own| Load::begin_late(own, &database)) {
+                    |path: &&Path| needed > 1 && archive == own_archive && path.read_dir().is_ok();
+                archive = copies.filter(is_next).or(own_archive);
+                match own_archive
+                    .map_or(Ok(false), |own_archive| Load::begin_late(own_archive, &database))
+                {
                     Ok(true) => {}
-                    Ok(false) => holes.wait(&error.given(own)),
+                    Ok(false) => holes.wait(&error.given(own_archive)),
                     Err(error) => holes.wait(&error),
                 }
             }
@@ -139,7 +143,7 @@ pub(crate) fn run(args: &Args) -> Result<(), ReportError> {
             Err(ReportError::OtherLog { path, .. })
                 if copies.is_some_and(|it| path.starts_with(it)) =>
             {
-                archive = own;
+                archive = own_archive;
                 holes.wait(&ReportError::NotArchived { path, what: "this history".to_owned() });
             }
             stored => break stored,
@@ -162,7 +166,7 @@ pub(crate) fn run(args: &Args) -> Result<(), ReportError> {
             let aside = aside.display();
             say(&format!("the log has lost events: {aside} shows them; filling a new database"));
         }
-        (stored, ..) => return stored.map_err(|error| error.given(own)),
+        (stored, ..) => return stored.map_err(|error| error.given(own_archive)),
     }
     let path = env::current_exe().unwrap_or_default();
     Err(ReportError::Io { action: "execute", path, source: execute_again() })
@@ -183,91 +187,124 @@ fn set_aside(file: &Path) -> io::Result<PathBuf> {
     Ok(with(&aside))
 }
 
-/// Stores events until the logs are replaced; without `watch`, until the database has all of them.
-fn store(
+/// Stores events until the database has all of them.
+fn store_once(args: &Settings, database: &Location) -> Result<(), ReportError> {
+    let reporter = Reporter::open(&args.logs, args.archive.as_deref(), database)?;
+    let mut storing = Storing::start(reporter, args, database)?;
+    while !storing.step()?.is_current() {}
+    Ok(())
+}
+
+/// Stores events until the logs are replaced.
+fn follow(
     args: &Settings,
     archive: Option<&Path>,
     database: &Location,
-    mut watch: Option<&mut Watch>,
+    watch: &mut Watch,
 ) -> Result<(), ReportError> {
     let mut failures = Failures::default();
     let mut has_waited = false;
-    let mut reporter = loop {
-        if watch.as_mut().is_some_and(|watch| watch.is_replaced()) {
+    let reporter = loop {
+        if watch.is_replaced() {
             return Ok(());
         }
-        match (Reporter::open(&args.logs, archive, database), &watch) {
-            (Ok(reporter), _) => break reporter,
+        match Reporter::open(&args.logs, archive, database) {
+            Ok(reporter) => break reporter,
             // After a power cut a host learns from its cluster which of its frames are committed.
-            (Err(ReportError::ShortLog { .. }), Some(_)) => {
+            Err(ReportError::ShortLog { .. }) => {
                 if !std::mem::replace(&mut has_waited, true) {
                     say("the logs end before the database; waiting for the node to catch up");
                 }
                 thread::sleep(CATCH_UP_INTERVAL);
             }
             // A new venue starts its companions while it writes its first events.
-            (Err(ReportError::EmptyLog { .. }), Some(_)) if args.venue.is_some() => {
-                thread::sleep(RETRY.0);
-            }
-            (Err(error), Some(_)) if error.may_pass() => failures.wait(&error),
-            (Err(error), _) => return Err(error),
+            Err(ReportError::EmptyLog { .. }) if args.venue.is_some() => thread::sleep(RETRY.0),
+            Err(error) if error.may_pass() => failures.wait(&error),
+            Err(error) => return Err(error),
         }
     };
-    let venue = args.venue.as_ref();
-    if let Some(venue) = venue {
-        reporter.tell_node_in(&venue.state(Program::Reporter));
-    }
-    let firms = venue.and_then(|venue| venue.reported_firms.as_deref());
-    if let Some(firms) = firms {
-        reporter.choose_firms(firms)?;
-    }
-    let keeper = keeping::start(args.logs.clone(), database.clone(), venue.cloned());
-    let own = args.archive.as_deref();
-    let mut auditor = args.reconcile.then(|| Auditor::new(&args.logs, own, database, venue));
-    if auditor.is_some() {
-        reporter.hold_days();
-    }
-    let (mut speed, mut warned) = (Speed::default(), false);
-    while !watch.as_mut().is_some_and(|watch| watch.is_replaced()) {
+    let mut storing = Storing::start(reporter, args, database)?;
+    while !watch.is_replaced() {
         let begun = Instant::now();
-        match reporter.step() {
+        match storing.step() {
             Ok(progress) => {
                 failures.end();
-                if let Some(watch) = &watch {
-                    watch.freshness.note(progress.position, watch.tail.events().committed());
-                }
-                if super::says_all() {
-                    speed.say(&progress);
-                }
-                let released = auditor.as_mut().and_then(|auditor| auditor.poll(&progress));
-                if let Some(day) = released {
-                    reporter.release_day(day);
-                }
-                if !args.once && reporter.has_new_day() {
-                    if progress.day > 1 {
-                        let _has_panicked = keeper.send(());
-                    }
-                    if let Some(Err(error)) = firms.map(|firms| reporter.check_firms(firms)) {
-                        say(&format!("reporter.firms: {error}"));
-                    }
-                }
-                if !progress.is_node_told && !warned {
-                    warned = true;
-                    say("cannot write the file `reported` beside the logs; a node with \
-                         retention.reporter needs it to remove old segments");
-                }
-                if args.once && progress.is_current() {
-                    break;
-                } else if !args.once && progress.events < LARGE {
+                watch.freshness.note(progress.position, watch.tail.events().committed());
+                storing.tend_new_day(progress.day);
+                if progress.events < LARGE {
                     let pace = Duration::from_micros(PACE_US * progress.events);
                     thread::sleep(pace.clamp(PACE.0, PACE.1).saturating_sub(begun.elapsed()));
                 }
             }
-            Err(error) if !args.once && error.may_pass() => failures.wait(&error),
+            Err(error) if error.may_pass() => failures.wait(&error),
             Err(error) => return Err(error),
         }
     }
     Ok(())
+}
+
+/// An open reporter, and the work that goes with its steps.
+struct Storing<'a> {
+    reporter: Reporter,
+    firms: Option<&'a [String]>,
+    /// Wakes the thread that closes old days.
+    keeper: Sender<()>,
+    auditor: Option<Auditor>,
+    speed: Speed,
+    has_warned: bool,
+}
+
+impl<'a> Storing<'a> {
+    fn start(
+        mut reporter: Reporter,
+        args: &'a Settings,
+        database: &Location,
+    ) -> Result<Self, ReportError> {
+        let venue = args.venue.as_ref();
+        if let Some(venue) = venue {
+            reporter.tell_node_in(&venue.state(Program::Reporter));
+        }
+        let firms = venue.and_then(|venue| venue.reported_firms.as_deref());
+        if let Some(firms) = firms {
+            reporter.choose_firms(firms)?;
+        }
+        let keeper = keeping::start(args.logs.clone(), database.clone(), venue.cloned());
+        let archive = args.archive.as_deref();
+        let auditor = args.reconcile.then(|| Auditor::new(&args.logs, archive, database, venue));
+        if auditor.is_some() {
+            reporter.hold_days();
+        }
+        Ok(Self { reporter, firms, keeper, auditor, speed: Speed::default(), has_warned: false })
+    }
+
+    fn step(&mut self) -> Result<Progress, ReportError> {
+        let progress = self.reporter.step()?;
+        if super::says_all() {
+            self.speed.say(&progress);
+        }
+        if let Some(day) = self.auditor.as_mut().and_then(|auditor| auditor.poll(&progress)) {
+            self.reporter.release_day(day);
+        }
+        if !progress.is_node_told && !self.has_warned {
+            self.has_warned = true;
+            say("cannot write the file `reported` beside the logs; a node with \
+                 retention.reporter needs it to remove old segments");
+        }
+        Ok(progress)
+    }
+
+    /// If `day` has just begun, has the old days closed and checks the chosen firms.
+    fn tend_new_day(&mut self, day: u64) {
+        if !self.reporter.has_new_day() {
+            return;
+        }
+        if day > 1 {
+            let _has_panicked = self.keeper.send(());
+        }
+        if let Some(Err(error)) = self.firms.map(|firms| self.reporter.check_firms(firms)) {
+            say(&format!("reporter.firms: {error}"));
+        }
+    }
 }
 
 /// The state of the node's logs. The beginning and the end of each stall are logged.

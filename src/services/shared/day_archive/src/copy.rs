@@ -77,13 +77,13 @@ pub(crate) fn write(
             file.rows += records_of(&frame, part);
             let is_last = frame.header.start.0 == part.sealed_below;
             if is_last || file.rows >= records_max {
-                files.push(file.finish(directory, walk.last().1)?);
+                files.push(file.finish(directory, walk.last().hash)?);
             } else {
                 open = Some(file);
             }
         }
     }
-    files.extend(open.map(|file| file.finish(directory, walk.last().1)).transpose()?);
+    files.extend(open.map(|file| file.finish(directory, walk.last().hash)).transpose()?);
     Ok(Copied { files, end: walk.reader().position().0 })
 }
 
@@ -190,5 +190,5 @@ fn read(path: &Path, part: &LogPart) -> Result<(String, String, u64), ArchiveErr
         }
     }
     let text = |hash: u64| hex::encode(&hash.to_be_bytes());
-    Ok((text(walk.first().1), text(walk.last().1), rows))
+    Ok((text(walk.first().hash), text(walk.last().hash), rows))
 }

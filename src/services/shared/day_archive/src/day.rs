@@ -12,7 +12,7 @@ use std::{fs, thread};
 use rialto_event_store::checkpoint::Checkpoint;
 use rialto_event_store::trades::Origin;
 use rialto_event_store::{Causes, LogWalk, WalkStart};
-use rialto_protocol::types::event::{DayEnded, Event, EventHeader};
+use rialto_protocol::types::event::{DayEnded, DayStarted, Event, EventHeader};
 use rialto_protocol::types::{Date, Position, Record as _, SessionId};
 use rialto_runtime::sys::disk::file::sync_directory;
 use rialto_runtime::sys::disk::page_cache::PAGE_CACHE_FILE;
@@ -72,61 +72,83 @@ fn wrong(log: &Path, sequence: u64, what: &(impl ToString + ?Sized)) -> ArchiveE
     ArchiveError::Log { path: log.to_owned(), sequence, what: what.to_string() }
 }
 
-impl Day {
-    /// The first day of these walks, if it has begun.
-    pub(crate) fn next(events: LogWalk, commands: LogWalk) -> Result<Option<Self>, ArchiveError> {
+/// What the events say up to the end of a day's start.
+struct DayStart {
+    session: SessionId,
+    date: Date,
+    format: Format,
+    names: Names,
+    /// The last event of the command that has started the day.
+    last_event: u64,
+}
+
+impl DayStart {
+    /// Finds the first start of a day in the rest of the walk.
+    fn find(events: &LogWalk) -> Result<Option<Self>, ArchiveError> {
         let mut reader = events.reader().clone();
-        let (mut names, mut day, mut format) = (Names::new(), None, Format::Rows);
+        let mut names = Names::new();
+        let mut format = Format::Rows;
+        let mut started = None;
         while let Some(frame) = reader.next_frame()? {
-            let (path, first) = (events.path(), frame.header.first_sequence);
+            let wrong =
+                |what: &dyn ToString| wrong(events.path(), frame.header.first_sequence, what);
             for record in frame.records() {
-                let record = record.map_err(|error| wrong(path, first, &error))?;
+                let record = record.map_err(|error| wrong(&error))?;
                 if record.sequence <= events.after() {
                     continue;
                 }
-                let event =
-                    Event::parse(record.lines).map_err(|error| wrong(path, first, &error))?;
+                let event = Event::parse(record.lines).map_err(|error| wrong(&error))?;
                 names.learn(&event);
-                if let Event::DayStarted(started) = event {
-                    let invalid = || wrong(path, first, "the day has an invalid date");
-                    day = Some((
-                        started.session,
-                        Date::from_number(started.date).ok_or_else(invalid)?,
-                    ));
+                if let Event::DayStarted(day) = event {
+                    started = Some(*day);
                 } else if let Event::VersionActivated(activated) = event {
                     format = Format::under(activated.version);
                 } else if let Event::DayEnded(_) = event {
-                    return Err(wrong(path, first, UNPAIRED));
+                    return Err(wrong(&UNPAIRED));
                 }
-                let is_last = EventHeader::view(record.lines)
+                let ends_command = EventHeader::view(record.lines)
                     .is_some_and(|it| it.flags & EventHeader::LAST != 0);
-                if let Some((session, date)) = day.filter(|_| is_last) {
-                    let copies = [&events, &commands]
-                        .map(|walk| Copied { files: Vec::new(), end: walk.first().0.0 });
-                    // Transfers before the start need the names that it repeats.
-                    let known = Known::at_start(names);
-                    let progress = Progress {
-                        known,
-                        tables: Vec::new(),
-                        copies,
-                        taken: None,
-                        checks: Checks::default(),
-                    };
-                    let (begun, commands) = (record.sequence, Causes::new(commands));
+                if ends_command && let Some(DayStarted { session, date, .. }) = started {
+                    let date = Date::from_number(date)
+                        .ok_or_else(|| wrong(&"the day has an invalid date"))?;
                     return Ok(Some(Self {
                         session,
                         date,
                         format,
-                        part_events: PART_EVENTS,
-                        progress,
-                        begun,
-                        events,
-                        commands,
+                        names,
+                        last_event: record.sequence,
                     }));
                 }
             }
         }
         Ok(None)
+    }
+}
+
+impl Day {
+    /// The first day of these walks, if it has begun.
+    pub(crate) fn next(events: LogWalk, commands: LogWalk) -> Result<Option<Self>, ArchiveError> {
+        let Some(start) = DayStart::find(&events)? else { return Ok(None) };
+        let nothing_copied =
+            |walk: &LogWalk| Copied { files: Vec::new(), end: walk.first().frame.0 };
+        let progress = Progress {
+            // Transfers before the start need the names that it repeats.
+            known: Known::at_start(start.names),
+            tables: Vec::new(),
+            copies: [&events, &commands].map(nothing_copied),
+            taken: None,
+            checks: Checks::default(),
+        };
+        Ok(Some(Self {
+            session: start.session,
+            date: start.date,
+            format: start.format,
+            part_events: PART_EVENTS,
+            progress,
+            begun: start.last_event,
+            events,
+            commands: Causes::new(commands),
+        }))
     }
 
     pub(crate) fn has_ended(&self) -> Result<bool, ArchiveError> {

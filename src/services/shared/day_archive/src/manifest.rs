@@ -58,15 +58,14 @@ pub struct LogPart {
 impl LogPart {
     /// The part of the log that `walk` has read, up to `last_sequence` in the last frame.
     pub(crate) fn of(walk: &LogWalk, last_sequence: u64) -> Self {
-        let ((first_frame, hash_before), (sealed_below, hash_after)) = (walk.first(), walk.last());
         let text = |hash: u64| format!("{hash:016x}");
         Self {
             first_sequence: walk.after() + 1,
             last_sequence,
-            first_frame: first_frame.0,
-            sealed_below: sealed_below.0,
-            hash_before: text(hash_before),
-            hash_after: text(hash_after),
+            first_frame: walk.first().frame.0,
+            sealed_below: walk.last().frame.0,
+            hash_before: text(walk.first().hash),
+            hash_after: text(walk.last().hash),
         }
     }
 

@@ -260,9 +260,7 @@ impl Reporter {
         if self.told == Some(position.event_sequence) {
             return;
         }
-        let [events, commands] = position
-            .starts()
-            .map(|start| (start.after, (start.frame, start.hash.unwrap_or_default())));
+        let [events, commands] = position.starts();
         // A power cut may empty the file. While days are held, the next one comes only tomorrow.
         let must_last = self.held.is_some();
         let told = write_reported(&self.told_in, &reported_text(events, commands), must_last);

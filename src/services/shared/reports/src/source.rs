@@ -268,16 +268,16 @@ impl Source {
         if self.taken.0 == opened_at.map_or(0, |at| at.event_sequence) {
             return opened_at.map(|at| PositionRow { day, fee_account, ..at.clone() });
         }
-        let (event_frame, event_hash) = self.events.last();
-        let (command_frame, command_hash) = self.causes.walk().last();
+        let events = self.events.last();
+        let commands = self.causes.walk().last();
         Some(PositionRow {
             id: 1,
             event_sequence: self.taken.0,
-            event_frame: event_frame.0,
-            event_hash,
+            event_frame: events.frame.0,
+            event_hash: events.hash,
             command_sequence: self.causes.last_sequence(),
-            command_frame: command_frame.0,
-            command_hash,
+            command_frame: commands.frame.0,
+            command_hash: commands.hash,
             time: self.taken.1,
             day,
             fee_account,
@@ -288,7 +288,7 @@ impl Source {
     pub(crate) fn positions(&self) -> (Position, Position) {
         let position = match self.events.frames() {
             Log::Node(log) => log.position(),
-            Log::Archive(_) => self.events.last().0,
+            Log::Archive(_) => self.events.last().frame,
         };
         (position, self.newest.as_ref().map_or(Position(u64::MAX), Reader::committed))
     }

@@ -62,6 +62,17 @@ impl Image {
     }
 }
 
+/// The end of a log that a backup must still copy.
+struct Rest<'a> {
+    name: &'a str,
+    range: &'a OpenRange,
+    log: Reader,
+    /// The backup has the log up to this position.
+    start: u64,
+    /// The chain hash at `start`.
+    hash_before: u64,
+}
+
 impl Filling<'_> {
     /// Adds both logs. `in_parts`, it copies only what follows the parts of the last backup.
     /// Returns the last frame of commands.
@@ -70,17 +81,18 @@ impl Filling<'_> {
         image: &Image,
         in_parts: bool,
     ) -> Result<FrameHeader, Failure> {
-        let [commands, events] = image.readers.clone();
-        let logs =
-            [(name::COMMANDS, &image.commands, commands), (name::EVENTS, &image.events, events)];
-        let mut logs = logs.map(|(name, range, mut log)| {
-            (name, range, self.link_parts(name, range, &mut log), log)
-        });
-        let last = *logs[0].3.frame_containing(Position(image.commands.range().end.0 - 1))?.header;
-        let new = logs.iter().map(|(_, range, (start, _), _)| range.range().end.0 - start);
-        check_space(self.backup, new.sum())?;
-        for (name, range, (start, before), mut log) in logs {
-            let (offset, end) = (start - first_byte(range.range()), range.range().end);
+        let [mut commands, events] = image.readers.clone();
+        let last_byte = Position(image.commands.range().end.0 - 1);
+        let last = *commands.frame_containing(last_byte)?.header;
+        let rests = [
+            self.link_parts(name::COMMANDS, &image.commands, commands),
+            self.link_parts(name::EVENTS, &image.events, events),
+        ];
+        let new_bytes = rests.iter().map(|rest| rest.range.range().end.0 - rest.start);
+        check_space(self.backup, new_bytes.sum())?;
+        for Rest { name, range, mut log, start, hash_before: before } in rests {
+            let offset = start - first_byte(range.range());
+            let end = range.range().end;
             if start == end.0 {
                 continue;
             }
@@ -96,8 +108,8 @@ impl Filling<'_> {
         Ok(last)
     }
 
-    /// Returns the position up to which the backup then has the log, and the chain hash there.
-    fn link_parts(&mut self, name: &str, range: &OpenRange, log: &mut Reader) -> (u64, u64) {
+    /// Links the parts of the last backup that belong to this log, and returns what they lack.
+    fn link_parts<'a>(&mut self, name: &'a str, range: &'a OpenRange, mut log: Reader) -> Rest<'a> {
         let (mut reached, mut hash) = (first_byte(range.range()), 0);
         let mut chain = Vec::<Part>::new();
         let parts = self.shared.keys().into_iter().filter_map(|it| Part::parse(name, it));
@@ -107,7 +119,7 @@ impl Filling<'_> {
                 Some(next) => (part.end, part.after) == (next.start, next.before),
                 None => {
                     log.clone().resume(Position(part.end), part.after)
-                        || hash_at(part.end, log) == Some(part.after)
+                        || hash_at(part.end, &mut log) == Some(part.after)
                 }
             };
             chain.extend(is_ours.then_some(part));
@@ -121,7 +133,7 @@ impl Filling<'_> {
         {
             (reached, hash) = (end, after);
         }
-        (reached, hash)
+        Rest { name, range, log, start: reached, hash_before: hash }
     }
 }
 
