@@ -5,8 +5,9 @@
 //! Tests of the services and benchmarks start a [`Venue`]. Tests of the node alone start a [`Node`]
 //! at a [`Site`], which they can configure, damage and restart. Each protocol has one client:
 //! [`Broker`] for OUCH, [`fix`], and [`http`] with [`websocket`]. [`pipeline`] runs the agents of
-//! a node on one thread, and [`history`] an engine alone. Nothing is shared through a static,
-//! because each test may be a process of its own. No item of this crate is promised.
+//! a node on one thread, and [`history`] an engine alone. The [`oracle`] says what a log means.
+//! Nothing is shared through a static, because each test may be a process of its own. No item of
+//! this crate is promised.
 #![allow(
     clippy::unwrap_used,
     missing_docs,
@@ -26,6 +27,7 @@ mod deadlines;
 pub mod fix;
 pub mod history;
 pub mod http;
+pub mod oracle;
 pub mod pipeline;
 mod plan;
 mod port;

@@ -21,8 +21,8 @@ use rialto_protocol::types::{
 
 use zerocopy::FromZeros;
 
-use super::Facts;
 use crate::commands::At;
+use crate::oracle::Facts;
 
 const SEGMENT_BYTES: u64 = 1 << 20;
 /// 2026-11-23 14:30 UTC.

@@ -1,7 +1,7 @@
 //! One lived-in history for the tests of every reader of the logs.
 //!
 //! [`live`] gives a real engine several dates with every kind of command, event and order.
-//! [`Facts`] folds the events without any reader's code, and tests compare the readers with it.
+//! Tests compare the readers with what the [oracle](crate::oracle) makes of the events.
 
 /// A command of no session, with these fields and zero in all others.
 macro_rules! internal {
@@ -14,7 +14,6 @@ macro_rules! internal {
 mod dates;
 mod days;
 mod exchange;
-mod facts;
 mod fixtures;
 mod flow;
 #[cfg(test)]
@@ -23,7 +22,6 @@ mod tests;
 pub use dates::{live, venue};
 pub use days::{REFUSED_REQUEST, day_of_busts, day_of_order_types, eventful_day};
 pub use exchange::{ALFA, BETA, Exchange, SLOW, day_end};
-pub use facts::{Facts, Fill, Movement, Order, Session, candles};
 pub use fixtures::{ended_day, new_exchange, open_day};
 pub use flow::amend_some;
 use serde_json::Value as Json;

@@ -12,8 +12,9 @@ use rialto_protocol::types::{
     Price, Side, TimeInForce,
 };
 
-use super::{Exchange, Facts, Order, live};
+use super::{Exchange, live};
 use crate::Scratch;
+use crate::oracle::{Facts, Order};
 
 #[test]
 fn the_history_has_every_kind_of_command_event_and_order() {

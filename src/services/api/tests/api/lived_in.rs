@@ -5,7 +5,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use rialto_config::venue::Program;
 use rialto_event_store::Reader;
-use rialto_harness::history::{self, Facts, Fill, Order, same_rows};
+use rialto_harness::history::{self, same_rows};
+use rialto_harness::oracle::{Facts, Fill, Order};
 use rialto_harness::{Caller, eventually};
 use rialto_market_data::views::Resolution;
 use rialto_protocol::types::Price;

@@ -10,7 +10,8 @@ use rialto_day_archive::rows::{
     BalanceRow, CashMovementRow, OrderConditionsRow, PayoutRow, PositionMovementRow, TradeRow,
 };
 use rialto_day_archive::{Cut, verify};
-use rialto_harness::history::{Facts, Fill, Order, live, new_exchange, same_rows};
+use rialto_harness::history::{live, new_exchange, same_rows};
+use rialto_harness::oracle::{Facts, Fill, Order};
 use rialto_harness::succeeds;
 use serde_json::json;
 

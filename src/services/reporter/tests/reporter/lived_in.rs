@@ -3,9 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use rialto::types::event::Event;
-use rialto_harness::history::{
-    Exchange, Facts, Fill, Order, candles, live, new_exchange, same_rows,
-};
+use rialto_harness::history::{Exchange, live, new_exchange, same_rows};
+use rialto_harness::oracle::{Facts, Fill, Order, candles};
 use rialto_harness::postgresql::Server;
 use rialto_harness::{Scratch, prints};
 use rialto_reports::{Keeper, Location, Reports};

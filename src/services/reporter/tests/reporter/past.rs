@@ -3,7 +3,8 @@
 use rialto::types::Nanos;
 use rialto_event_store::{Place, Reader};
 use rialto_harness::Scratch;
-use rialto_harness::history::{Facts, same_rows};
+use rialto_harness::history::same_rows;
+use rialto_harness::oracle::Facts;
 use rialto_reports::{Location, Past, Record, Reports};
 use rialto_text::decimal::show;
 use serde_json::json;

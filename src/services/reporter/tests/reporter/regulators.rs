@@ -6,7 +6,8 @@ use std::fs;
 
 use rialto::types::Date;
 use rialto::types::event::Event;
-use rialto_harness::history::{Facts, Order, live, new_exchange, open_day, same_rows};
+use rialto_harness::history::{live, new_exchange, open_day, same_rows};
+use rialto_harness::oracle::{Facts, Order};
 use rialto_harness::postgresql::Server;
 use rialto_harness::{Scratch, exit_of, must_end, must_say};
 use rialto_reports::{Location, export_day};

@@ -8,7 +8,7 @@ use rialto::types::{Conditions, Price, SessionId, Side};
 use rialto::wire::ouch::{Options, Outbound, first_reference};
 use rialto_config::venue::{Endpoint, Program};
 use rialto_event_store::Reader;
-use rialto_harness::history::Facts;
+use rialto_harness::oracle::Facts;
 use rialto_harness::websocket::{Socket, hear, subscribed};
 use rialto_harness::{
     Broker as Ouch, Caller, Rng, SMALL_MARKET, SOON, Venue, VenuePlan, credentials, eventually,
