@@ -7,7 +7,7 @@ use std::time::SystemTime;
 use rialto_protocol::types::Price;
 use serde_json::Value;
 
-use crate::log::{Cents, FillKey, price_of};
+use crate::log::{FillKey, price_of};
 use crate::market::{Party, UFO};
 use crate::script::Step;
 
@@ -195,7 +195,7 @@ impl OrderRow {
 pub(crate) struct FillRow {
     pub(crate) key: FillKey,
     pub(crate) shares: u64,
-    pub(crate) price: Cents,
+    pub(crate) price: Price,
     pub(crate) is_busted: bool,
 }
 
@@ -205,7 +205,7 @@ impl FillRow {
         Some(Self {
             key: FillKey { trade: number(&fill[keys[0]])?, order: number(&fill[keys[1]])? },
             shares: number(&fill["quantity"])?,
-            price: price_of(fill["price"].as_str()?).into(),
+            price: price_of(fill["price"].as_str()?),
             is_busted: fill["busted"] == true,
         })
     }

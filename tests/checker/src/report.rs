@@ -15,8 +15,8 @@ pub(crate) fn print(evidence: &Evidence, findings: &[Finding]) {
         "log: {} events, {} days, {} orders, {} trades, {} transfers; generations: {}",
         log.end,
         log.days.len(),
-        log.orders.len(),
-        log.fills.len() / 2,
+        log.facts.orders.len(),
+        log.facts.fills.len() / 2,
         log.transfers.len(),
         logs.len(),
     );

@@ -285,7 +285,7 @@ impl Run {
         let shared = &self.shared;
         self.venue.until("the last day with orders is archived", |venue| {
             let log = venue.witness.log();
-            let last = log.orders.values().next_back().ok_or("there is no order")?;
+            let last = log.facts.orders.values().next_back().ok_or("there is no order")?;
             if log.days[last.day].ended.is_none() {
                 venue.hosts.site.rialto(1, "market day-end")?;
                 return Err("it is open".into());

@@ -1,5 +1,5 @@
-//! A plain fold of an event log into orders, fills and movements. It keeps everything, and shares
-//! no code with the readers that tests compare with it.
+//! The oracle of all tests and of the checker: a plain fold of an event log into orders, fills and
+//! movements. It keeps everything, and shares no code with the programs that are compared with it.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -9,10 +9,10 @@ use rialto_protocol::types::event::{DayStarted, Event, EventHeader, Executed, In
 use rialto_protocol::types::{AccountId, Conditions, Date, Line, OrderRef, PortId, Quantity};
 
 /// Everything that a log says. A `day` is an index of `sessions`; a night belongs to the next one.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub struct Facts {
     pub sessions: Vec<Session>,
-    /// The number of sessions that have ended.
+    /// The present session, or at night the next one.
     pub day: usize,
     pub orders: BTreeMap<u64, Order>,
     /// The orders with shares left, also parked ones.
@@ -25,7 +25,7 @@ pub struct Facts {
     fee_account: AccountId,
 }
 
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub struct Session {
     pub date: Date,
     pub started: DayStarted,
@@ -39,8 +39,10 @@ pub struct Order {
     pub number: u64,
     /// The number before all triggers and carries, by which clients know it.
     pub first: u64,
+    /// The first order of its chain, before all Replaces too.
+    pub root: u64,
     pub replaces: u64,
-    pub successor: u64,
+    pub successor: Option<u64>,
     pub day: usize,
     pub time: u64,
     pub port: PortId,
@@ -65,7 +67,7 @@ pub struct Order {
 }
 
 /// One side of a trade, with its terms after any correction.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub struct Fill {
     pub made: Executed,
     pub sequence: u64,
@@ -83,6 +85,10 @@ pub struct Fill {
     pub fee: i64,
     /// `busted`, `corrected` or empty.
     pub amended: &'static str,
+    /// The sequence of its last bust or correction.
+    pub amended_at: Option<u64>,
+    /// Its price as it was traded, and after each correction.
+    pub prices: Vec<u64>,
 }
 
 /// A change of a balance.
@@ -97,6 +103,13 @@ pub struct Movement {
     pub amount: i64,
 }
 
+impl Order {
+    /// Whether any of its shares were canceled, also at its entry.
+    pub fn is_canceled(&self) -> bool {
+        self.steps.iter().any(|&(_, _, action, _)| action == "canceled")
+    }
+}
+
 impl Fill {
     pub fn stands(&self) -> bool {
         self.amended != "busted"
@@ -108,13 +121,21 @@ impl Facts {
     pub fn follow(&mut self, log: &mut Reader) {
         while let Some(frame) = log.next_frame().unwrap() {
             for record in frame.records().map(Result::unwrap) {
-                self.events.push((self.day, record.lines.to_vec()));
-                self.take(record.sequence, frame.header.time.0, record.lines);
+                assert_eq!(record.sequence, self.last_sequence() + 1, "the log has no gap");
+                self.apply(frame.header.time.0, record.lines);
             }
         }
     }
 
-    fn take(&mut self, sequence: u64, time: u64, lines: &[Line]) {
+    /// The sequence of the last event.
+    pub const fn last_sequence(&self) -> u64 {
+        self.events.len() as u64
+    }
+
+    /// Folds the next event, whose log time is `time` in nanoseconds.
+    pub fn apply(&mut self, time: u64, lines: &[Line]) {
+        self.events.push((self.day, lines.to_vec()));
+        let sequence = self.last_sequence();
         let header = EventHeader::view(lines).unwrap();
         let (day, instrument) = (self.day, header.instrument.0);
         macro_rules! enter {
@@ -122,6 +143,7 @@ impl Facts {
                 let order = Order {
                     number: sequence,
                     first: $first,
+                    root: self.orders.get(&$replaces).map_or(sequence, |old| old.root),
                     replaces: $replaces,
                     day,
                     time,
@@ -148,8 +170,10 @@ impl Facts {
         }
         match Event::parse(lines).unwrap() {
             Event::DayStarted(&started) => {
-                let (date, instruments) =
-                    (Date::from_number(started.date).unwrap(), <_>::default());
+                let date = Date::from_number(started.date).unwrap();
+                let instruments = BTreeMap::new();
+                // After a loss of orders a new session begins without the end of the last one.
+                self.day = self.sessions.len();
                 self.sessions.push(Session { date, started, instruments, feed_messages: 0 });
             }
             Event::DayEnded(_) => self.day += 1,
@@ -161,7 +185,7 @@ impl Facts {
             Event::Accepted(e) => enter!(e, sequence, 0, e.shown.0),
             Event::Replaced(e) => {
                 let old = self.order(e.original);
-                old.successor = sequence;
+                old.successor = Some(sequence);
                 let first = if e.continues().is_some() { old.first } else { sequence };
                 let shown = if e.kept_place() { old.shown } else { e.shown.0 };
                 self.step(e.original, "replaced", Quantity::ZERO);
@@ -188,6 +212,7 @@ impl Facts {
                 let fill = self.amend(e.order, e.match_number.0, "corrected");
                 let (made, more) = (fill.made, [0, e.notional - fill.notional, e.fee - fill.fee]);
                 (fill.price, fill.notional, fill.fee) = (e.price.0, e.notional, e.fee);
+                fill.prices.push(e.price.0);
                 self.settle(&made, "corrected", more);
             }
             Event::BalanceChanged(e) => {
@@ -214,8 +239,8 @@ impl Facts {
     }
 
     fn step(&mut self, number: OrderRef, action: &'static str, Quantity(leaves): Quantity) {
-        let (step, order) =
-            ((self.events.len() as u64, self.day, action, leaves), self.order(number));
+        let step = (self.last_sequence(), self.day, action, leaves);
+        let order = self.order(number);
         (order.leaves, order.shown) = (leaves, order.shown.min(leaves));
         order.steps.push(step);
         if leaves == 0 {
@@ -244,15 +269,20 @@ impl Facts {
             notional: made.notional,
             fee: made.fee,
             amended: "",
+            amended_at: None,
+            prices: vec![made.price.0],
         });
         self.step(made.order, "executed", made.leaves);
         self.settle(made, "trade", [made.quantity.0.into(), made.notional, made.fee]);
     }
 
     fn amend(&mut self, order: OrderRef, trade: u64, how: &'static str) -> &mut Fill {
-        let fill =
-            self.fills.iter_mut().rfind(|it| (it.made.order, it.trade) == (order, trade)).unwrap();
+        let sequence = self.last_sequence();
+        let mut own = self.orders[&order.0].fills.iter().copied();
+        let index = own.rfind(|&index| self.fills[index].trade == trade).unwrap();
+        let fill = &mut self.fills[index];
         fill.amended = how;
+        fill.amended_at = Some(sequence);
         fill
     }
 

@@ -43,7 +43,8 @@ impl Run {
         self.venue.pass(OUTAGE_S * 1_000 + 1_000)?;
         self.await_alert(HOSTS[0])?;
         let log = self.venue.witness.log();
-        let (before, has_orders) = (log.reopenings, log.orders.values().any(|it| it.leaves > 0));
+        let (before, has_orders) =
+            (log.reopenings, log.facts.orders.values().any(|it| it.leaves > 0));
         let is_due = has_orders && log.phase == Some(Phase::Continuous);
         HOSTS.into_iter().try_for_each(|host| self.venue.hosts.start(host))?;
         self.venue.wait("an auction begins", |it| !is_due || it.witness.log().reopenings > before)

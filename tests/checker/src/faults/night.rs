@@ -24,7 +24,7 @@ const ORDERS: [(Side, u64, u64); 5] = [
 
 /// First reference, open shares and day of the open orders, as they have entered the day.
 fn open(log: &Log) -> Vec<(u64, u32, usize)> {
-    let own = log.orders.values().filter(|it| it.account == PARKER.account && it.leaves > 0);
+    let own = log.facts.orders.values().filter(|it| it.account == PARKER.account && it.leaves > 0);
     own.map(|it| (it.root, it.leaves, it.day)).collect()
 }
 

@@ -1,4 +1,5 @@
-//! The oracle: one generation's history, read from the event log in the plainest way.
+//! One generation's history: what the oracle makes of its events, and the indexes that the rules
+//! need.
 
 mod keys;
 mod messages;
@@ -7,15 +8,18 @@ mod money;
 use std::collections::BTreeMap;
 use std::ops::Range;
 
+use rialto_harness::oracle::{Facts, Fill};
 use rialto_protocol::events;
 use rialto_protocol::types::event::{Event, EventHeader};
-use rialto_protocol::types::{AccountStatus, ActionState, Line, OrderState, Phase};
+use rialto_protocol::types::{AccountStatus, ActionState, Line, Phase};
 
 pub(crate) use self::keys::{FillKey, OuchKey, StepKey};
 use self::messages::{as_itch, as_ouch};
-pub(crate) use self::money::{Cents, Executions, price_of};
+pub(crate) use self::money::{Executions, price_of};
 use crate::records::{Time, Wire};
 use crate::script::step_of;
+
+const NANOS_PER_MS: u64 = 1_000_000;
 
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Log {
@@ -24,9 +28,9 @@ pub(crate) struct Log {
     /// The sequence of the last event.
     pub(crate) end: u64,
     pub(crate) days: Vec<Day>,
-    /// By the sequence of the event that accepted them.
-    pub(crate) orders: BTreeMap<u64, Order>,
-    pub(crate) fills: BTreeMap<FillKey, Fill>,
+    pub(crate) facts: Facts,
+    /// The index of each fill in `facts`.
+    fills: BTreeMap<FillKey, usize>,
     /// The events of orders, by sequence.
     pub(crate) changes: BTreeMap<u64, Change>,
     /// The orders that each step has entered. More than one is a fault.
@@ -91,31 +95,6 @@ pub(crate) struct FeedMessage {
     pub(crate) wire: Wire,
 }
 
-#[derive(Clone, Debug, Default)]
-pub(crate) struct Order {
-    pub(crate) account: u32,
-    /// Index of its trading day.
-    pub(crate) day: usize,
-    /// The first order of its chain of replaces.
-    pub(crate) root: u64,
-    pub(crate) successor: Option<u64>,
-    pub(crate) leaves: u32,
-    pub(crate) is_canceled: bool,
-    /// The executions of this order alone, without those of the orders that it replaced.
-    pub(crate) own: Executions,
-}
-
-#[derive(Clone, Debug)]
-pub(crate) struct Fill {
-    pub(crate) sequence: u64,
-    pub(crate) shares: u32,
-    /// Its price as it was traded, and after each correction.
-    pub(crate) prices: Vec<Cents>,
-    pub(crate) is_busted: bool,
-    /// The sequence of its last bust or correction.
-    pub(crate) amended: Option<u64>,
-}
-
 /// An event of an order, and the state of the order's chain after it.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Change {
@@ -138,13 +117,6 @@ pub(crate) enum Kind {
     Corrected,
 }
 
-impl Fill {
-    /// The price after the last correction.
-    pub(crate) fn price(&self) -> Cents {
-        *self.prices.last().expect("a fill has the price of its trade")
-    }
-}
-
 impl Log {
     pub(crate) fn new(began: Time) -> Self {
         Self { began, ..Self::default() }
@@ -156,11 +128,12 @@ impl Log {
         let (Ok(event), Some(header)) = (Event::parse(lines), EventHeader::view(lines)) else {
             return;
         };
-        self.note(&event, time);
-        if let Some((order, kind)) = self.trade(&event) {
-            let root = self.orders[&order].root;
+        self.facts.apply(time * NANOS_PER_MS, lines);
+        self.index(&event, time);
+        if let Some((order, kind)) = change_of(&event, self.end) {
+            let root = self.facts.orders[&order].root;
             let last = self.last_of(order);
-            let leaves = self.orders[&last].leaves;
+            let leaves = self.facts.orders[&last].leaves;
             let executed = self.executed(last);
             self.changes.insert(self.end, Change { order, root, kind, leaves, executed, time });
             self.chains.entry(root).or_default().push(self.end);
@@ -190,21 +163,25 @@ impl Log {
 
     /// The latest order of this order's chain.
     pub(crate) fn last_of(&self, order: u64) -> u64 {
-        self.orders[&order].successor.map_or(order, |next| self.last_of(next))
+        self.facts.orders[&order].successor.map_or(order, |next| self.last_of(next))
     }
 
     /// The executions of this order, and of the orders that it replaced.
     pub(crate) fn executed(&self, order: u64) -> Executions {
-        let next = |order: &u64| self.orders[order].successor;
-        let chain = std::iter::successors(Some(self.orders[&order].root), next);
-        let own = chain.take_while(|at| *at <= order).map(|at| self.orders[&at].own);
-        own.fold(Executions::default(), Executions::plus)
+        let (shares, value) = self.facts.executed(self.facts.chain(&self.facts.orders[&order]));
+        Executions { shares, value }
+    }
+
+    pub(crate) fn fill(&self, key: FillKey) -> Option<&Fill> {
+        self.fills.get(&key).map(|&index| &self.facts.fills[index])
     }
 
     /// The fills of the trades with these match numbers.
     pub(crate) fn fills_of(&self, trades: Range<u64>) -> impl Iterator<Item = (&FillKey, &Fill)> {
         let first_of = |trade| FillKey { trade, order: 0 };
-        self.fills.range(first_of(trades.start)..first_of(trades.end))
+        self.fills
+            .range(first_of(trades.start)..first_of(trades.end))
+            .map(|(key, &index)| (key, &self.facts.fills[index]))
     }
 
     /// The fills of the trade with this match number: two if the log has that trade.
@@ -214,7 +191,7 @@ impl Log {
 
     /// The states that this order's chain has had, with their sequences.
     pub(crate) fn history(&self, order: u64) -> impl Iterator<Item = (u64, &Change)> {
-        self.chains[&self.orders[&order].root].iter().map(|at| (*at, &self.changes[at]))
+        self.chains[&self.facts.orders[&order].root].iter().map(|at| (*at, &self.changes[at]))
     }
 
     /// Whether the order was filled, canceled or replaced by this time.
@@ -229,7 +206,7 @@ impl Log {
     }
 
     pub(crate) fn account(&self, order: u64) -> u32 {
-        self.orders[&order].account
+        self.facts.orders[&order].account
     }
 
     pub(crate) fn day(&self, session: &str) -> Option<&Day> {
@@ -238,7 +215,7 @@ impl Log {
 
     /// Whether the trading day of this order was still open at a time.
     pub(crate) fn is_of_today(&self, order: u64, at: Time) -> bool {
-        self.days[self.orders[&order].day].ended.is_none_or(|ended| at < ended)
+        self.days[self.facts.orders[&order].day].ended.is_none_or(|ended| at < ended)
     }
 
     /// Whether one trading day was open during all of this time.
@@ -252,7 +229,7 @@ impl Log {
         self.days.iter().map(open).sum()
     }
 
-    fn note(&mut self, event: &Event<'_>, time: Time) {
+    fn index(&mut self, event: &Event<'_>, time: Time) {
         match event {
             Event::DayStarted(e) => {
                 self.days.push(Day { session: e.session.text(), began: time, ..Day::default() });
@@ -272,6 +249,10 @@ impl Log {
             }
             Event::Replaced(e) => {
                 self.triggers += usize::from(e.continues().is_some() && !e.is_carried());
+            }
+            Event::Executed(e) => {
+                let key = FillKey { trade: e.match_number.0, order: e.order.0 };
+                self.fills.insert(key, self.facts.fills.len() - 1);
             }
             Event::ActionNoted(e) => {
                 let is_done = e.state == ActionState::Done.byte();
@@ -294,85 +275,33 @@ impl Log {
                 VersionActivated CurrencyDefined FirmDefined AccountDefined BalanceChanged
                 InstrumentDefined FeeSet RiskLimitSet CalendarSet PriceBandSet SharesSplit
                 TimeZoneSet FeeRemoved ShortSalesSet PortWentUp PortWentDown EntrySwitched
-                AccountAnswered Modified Accepted Rested Executed Canceled Rejected Reduced Restated
+                AccountAnswered Modified Accepted Rested Canceled Rejected Reduced Restated
                 SelfMatchCanceled MassCanceled CrossTraded Indication TradeBusted TradeCorrected
                 CancelRejected FillBusted FillCorrected Reprinted RowPut TickTableDefined
                 InstrumentNamed IssueDefined
             } => {}
         }
     }
+}
 
-    /// Applies an event of an order. Returns the order, and what happened to it.
-    fn trade(&mut self, event: &Event<'_>) -> Option<(u64, Kind)> {
-        let sequence = self.end;
-        let day = self.days.len().checked_sub(1)?;
-        let entered = |account, root, state: u8, shares| {
-            let leaves = if state == OrderState::Dead.byte() { 0 } else { shares };
-            Order { account, day, root, leaves, is_canceled: leaves == 0, ..Order::default() }
-        };
-        match event {
-            Event::Accepted(e) => {
-                let order = entered(e.account.0, sequence, e.order_state, e.quantity.0);
-                self.orders.insert(sequence, order);
-                Some((sequence, Kind::Accepted))
-            }
-            Event::Replaced(e) => {
-                let original = self.orders.get_mut(&e.original.0)?;
-                original.successor = Some(sequence);
-                original.leaves = 0;
-                let order = entered(e.account.0, original.root, e.order_state, e.quantity.0);
-                self.orders.insert(sequence, order);
-                Some((sequence, Kind::Replaced))
-            }
-            Event::Executed(e) => {
-                let order = self.orders.get_mut(&e.order.0)?;
-                let shares = e.quantity.0;
-                order.leaves = e.leaves.0;
-                order.own = order.own.plus(Executions::of(shares, e.price.into()));
-                let prices = vec![e.price.into()];
-                let fill = Fill { sequence, shares, prices, is_busted: false, amended: None };
-                self.fills.insert(FillKey { trade: e.match_number.0, order: e.order.0 }, fill);
-                Some((e.order.0, Kind::Executed))
-            }
-            Event::Canceled(e) => {
-                let order = self.orders.get_mut(&e.order.0)?;
-                order.leaves = e.leaves.0;
-                order.is_canceled = true;
-                Some((e.order.0, Kind::Canceled))
-            }
-            Event::FillBusted(e) => {
-                self.amend(FillKey { trade: e.match_number.0, order: e.order.0 }, None)?;
-                Some((e.order.0, Kind::Busted))
-            }
-            Event::FillCorrected(e) => {
-                let key = FillKey { trade: e.match_number.0, order: e.order.0 };
-                self.amend(key, Some(e.price.into()))?;
-                Some((e.order.0, Kind::Corrected))
-            }
-            events! {
-                TermStarted DayStarted DayEnded TimePassed SystemMessage Refused VenueLimitsSet
-                StateConfirmed VersionActivated CurrencyDefined FirmDefined PortDefined
-                AccountDefined BalanceChanged InstrumentDefined TradingAction FeeSet RiskLimitSet
-                CalendarSet PriceBandSet SharesSplit TimeZoneSet FeeRemoved ShortSalesSet PortWentUp
-                PortWentDown EntrySwitched AccountAnswered Modified Rested Rejected Reduced Restated
-                SelfMatchCanceled MassCanceled CrossTraded Indication TradeBusted TradeCorrected
-                CancelRejected Reprinted OrderIdentified RowPut TickTableDefined InstrumentNamed
-                ActionNoted IssueDefined
-            } => None,
-        }
-    }
-
-    /// Corrects a fill to `new_price`, or without one busts it.
-    fn amend(&mut self, key: FillKey, new_price: Option<Cents>) -> Option<()> {
-        let fill = self.fills.get_mut(&key)?;
-        let order = self.orders.get_mut(&key.order)?;
-        order.own = order.own.minus(Executions::of(fill.shares, fill.price()));
-        if let Some(price) = new_price {
-            order.own = order.own.plus(Executions::of(fill.shares, price));
-            fill.prices.push(price);
-        }
-        fill.is_busted = new_price.is_none();
-        fill.amended = Some(self.end);
-        Some(())
+/// The order of an event that a client is told of, and what happened to it.
+const fn change_of(event: &Event<'_>, sequence: u64) -> Option<(u64, Kind)> {
+    match event {
+        Event::Accepted(_) => Some((sequence, Kind::Accepted)),
+        Event::Replaced(_) => Some((sequence, Kind::Replaced)),
+        Event::Executed(e) => Some((e.order.0, Kind::Executed)),
+        Event::Canceled(e) => Some((e.order.0, Kind::Canceled)),
+        Event::FillBusted(e) => Some((e.order.0, Kind::Busted)),
+        Event::FillCorrected(e) => Some((e.order.0, Kind::Corrected)),
+        events! {
+            TermStarted DayStarted DayEnded TimePassed SystemMessage Refused VenueLimitsSet
+            StateConfirmed VersionActivated CurrencyDefined FirmDefined PortDefined AccountDefined
+            BalanceChanged InstrumentDefined TradingAction FeeSet RiskLimitSet CalendarSet
+            PriceBandSet SharesSplit TimeZoneSet FeeRemoved ShortSalesSet PortWentUp PortWentDown
+            EntrySwitched AccountAnswered Modified Rested Rejected Reduced Restated
+            SelfMatchCanceled MassCanceled CrossTraded Indication TradeBusted TradeCorrected
+            CancelRejected Reprinted OrderIdentified RowPut TickTableDefined InstrumentNamed
+            ActionNoted IssueDefined
+        } => None,
     }
 }

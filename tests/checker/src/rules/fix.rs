@@ -62,7 +62,7 @@ fn is_true(report: &Message, change: &Change) -> bool {
 
 pub(super) fn has_state(report: &Message, change: &Change) -> bool {
     [151, 14].map(|tag| report.number(tag))
-        == [change.leaves, change.executed.shares].map(|shares| Some(shares.into()))
+        == [change.leaves.into(), change.executed.shares].map(Some)
 }
 
 /// Each event of the session's orders is reported once and in order, with the state after it.
@@ -185,7 +185,9 @@ fn requests(evidence: &Evidence, party: Party, record: &Fix, findings: &mut Vec<
 }
 
 fn was_canceled(log: &Log, party: Party, step: u32) -> bool {
-    log.made(party.account, step).iter().any(|order| log.orders[&log.last_of(*order)].is_canceled)
+    log.made(party.account, step)
+        .iter()
+        .any(|order| log.facts.orders[&log.last_of(*order)].is_canceled())
 }
 
 /// Whether an answer about an earlier order agrees with the reports before it.
@@ -205,7 +207,7 @@ fn is_true_answer(
     let Some(order) = order.filter(|order| log.is_of_today(*order, answer.at + SLACK_MS)) else {
         return true;
     };
-    let known = known.get(&log.orders[&order].root).map(|at| &log.changes[at]);
+    let known = known.get(&log.facts.orders[&order].root).map(|at| &log.changes[at]);
     match (step.action, answer.get(102)) {
         (_, "1") => false,
         (Action::Cancel { .. }, "0") => known.is_some_and(|change| change.leaves == 0),

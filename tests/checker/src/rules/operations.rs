@@ -29,7 +29,7 @@ pub(super) fn check(evidence: &Evidence, is_timed: bool, findings: &mut Vec<Find
         let mut suspensions = log.suspensions.iter().filter(|it| it.account == hold.account);
         let began =
             suspensions.find(|it| (asked..=lifted).contains(&it.sequence)).map(|it| it.sequence);
-        let orders = began.map(|began| log.orders.range(began..=lifted));
+        let orders = began.map(|began| log.facts.orders.range(began..=lifted));
         let entered = orders.map(|mut orders| orders.find(|(_, o)| o.account == hold.account));
         demand!(
             findings,
@@ -175,7 +175,7 @@ fn desk(evidence: &Evidence, findings: &mut Vec<Finding>) {
         let (trade, log) = (number(&action["matchNumber"]).unwrap_or(0), evidence.log_at(*at));
         let holds = log
             .sides_of(trade)
-            .any(|fill| if kind == Kind::Busted { fill.is_busted } else { fill.prices.len() > 1 });
+            .any(|fill| if kind == Kind::Busted { !fill.stands() } else { fill.prices.len() > 1 });
         demand!(findings, Truth, holds, "the log lacks the desk's {case:?}");
     }
 }

@@ -1,11 +1,12 @@
 //! Checks the checker: plants one fault after another in the evidence of a run, as a broken venue
 //! would have left it, and demands that its rule finds it.
 
+use rialto_harness::oracle::Order;
 use rialto_protocol::types::Price;
 use serde_json::json;
 
 use super::{Evidence, Finding, IN_FLIGHT_MS, Rule, check, slow, stops};
-use crate::log::{Change, Fork, Log, Order, Suspension};
+use crate::log::{Change, Fork, Log, Suspension};
 use crate::market::{COPY, FIX, OUCH, OUCH_RUNAWAY, Party, REST, UFO};
 use crate::records::{
     Answer, Call, DeskAction, Hold, Loss, Message, Numbered, OrderRow, Payment, Position,
@@ -75,7 +76,7 @@ pub(crate) const PLANTED: &[(Rule, &str, Plant)] = &[
     }),
     (Rule::Stop, "a runaway's order enters", |e| {
         let order = Order { account: OUCH_RUNAWAY.account, ..Order::default() };
-        e.logs[0].orders.insert(0, order);
+        e.logs[0].facts.orders.insert(0, order);
         Some(())
     }),
     (Rule::Stop, "FIX enters an order from a stop", |e| {
@@ -131,7 +132,7 @@ pub(crate) const PLANTED: &[(Rule, &str, Plant)] = &[
     }),
     (Rule::Freshness, "REST shows an old book", |e| show(e, Position::Book(0))),
     (Rule::Freshness, "the WebSocket is late", |e| {
-        show(e, Position::Trade(e.last_log().fills.keys().next()?.trade))
+        show(e, Position::Trade(e.last_log().facts.fills.first()?.trade))
     }),
     (Rule::Freshness, "REST shows an ended order as new", |e| ask(e, REST, status, 17_000)),
     (Rule::Freshness, "FIX shows an ended order as new", |e| ask(e, FIX, status, 17_000)),
@@ -308,7 +309,7 @@ fn ask(evidence: &mut Evidence, party: Party, action: fn(u32) -> Action, ms: i64
         })?;
     log.changes.get_mut(&id)?.time = LATER;
     log.changes.get_mut(&end)?.time = LATER + 10_000;
-    log.days[log.orders[&id].day].ended = None;
+    log.days[log.facts.orders[&id].day].ended = None;
     let at = LATER.checked_add_signed(ms)?;
     let step = Step { number: of, is_buy: true, action: action(of) };
     records.starved.push(Starved { during: at..at + 1, ..Starved::default() });

@@ -3,6 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
+use rialto_protocol::types::Price;
+
 use super::{Evidence, Finding, SLACK_MS, demand};
 use crate::log::{Change, Executions, FillKey, Kind, Log};
 use crate::market::REST;
@@ -18,7 +20,7 @@ pub(super) fn check(evidence: &Evidence, findings: &mut Vec<Finding>) {
         let made = evidence.log_at(call.sent).made(REST.account, call.step.number);
         // A client order id is unique for a day, so an attempt on the next day may enter it again.
         let log = evidence.log_at(call.sent);
-        let days: BTreeSet<_> = made.iter().map(|order| log.orders[order].day).collect();
+        let days: BTreeSet<_> = made.iter().map(|order| log.facts.orders[order].day).collect();
         let may_act = call.answers.iter().filter(|a| a.is_unknown() || a.status < 300).count();
         let holds = made.len() == days.len() && made.len() <= may_act && !call.answers.is_empty();
         demand!(findings, Outcome, holds, "REST has made the orders {made:?}: {call:?}");
@@ -30,14 +32,17 @@ pub(super) fn check(evidence: &Evidence, findings: &mut Vec<Finding>) {
 
 fn is_true_answer(log: &Log, call: &Call, answer: &Answer) -> bool {
     let by = answer.at + SLACK_MS;
-    let is_own = |order: &u64| log.orders.get(order).is_some_and(|o| o.account == REST.account);
+    let is_own =
+        |order: &u64| log.facts.orders.get(order).is_some_and(|o| o.account == REST.account);
     let named = call.order.filter(is_own);
     if let Some(row) = &answer.order {
         return was_true(row, log)
             && match call.step.action {
-                Action::Cancel { .. } => named
-                    .map(|order| log.last_of(order))
-                    .is_some_and(|last| log.orders[&last].is_canceled && log.has_ended(last, by)),
+                Action::Cancel { .. } => {
+                    named.map(|order| log.last_of(order)).is_some_and(|last| {
+                        log.facts.orders[&last].is_canceled() && log.has_ended(last, by)
+                    })
+                }
                 Action::Status { .. } => named == Some(row.id),
                 _ => log.made(REST.account, call.step.number).contains(&row.id),
             };
@@ -46,7 +51,7 @@ fn is_true_answer(log: &Log, call: &Call, answer: &Answer) -> bool {
         (_, "ORDER_NOT_OPEN", _) => named.is_some_and(|order| log.has_ended(order, by)),
         (_, "ORDER_NOT_FOUND", _) => named.is_none_or(|order| !log.is_of_today(order, by)),
         (_, "INVALID_QUANTITY", Action::Replace { shares, .. }) => named.is_some_and(|order| {
-            log.history(order).any(|(_, state)| state.executed.shares >= shares)
+            log.history(order).any(|(_, state)| state.executed.shares >= shares.into())
         }),
         (0 | 503 | 504, ..)
         | (401, "TIMESTAMP_OUT_OF_WINDOW", _)
@@ -56,7 +61,7 @@ fn is_true_answer(log: &Log, call: &Call, answer: &Answer) -> bool {
 }
 
 fn has_executed(row: &OrderRow, executed: Executions) -> bool {
-    row.executed == u64::from(executed.shares) && executed.has_average(row.average)
+    row.executed == executed.shares && executed.has_average(row.average)
 }
 
 fn is_open(row: &OrderRow) -> bool {
@@ -69,20 +74,21 @@ pub(super) fn has_state(row: &OrderRow, state: &Change) -> bool {
 
 /// Whether the order was as this row says, at some event.
 fn was_true(row: &OrderRow, log: &Log) -> bool {
-    let Some(order) = log.orders.get(&row.id).filter(|order| order.account == REST.account) else {
+    let Some(order) = log.facts.orders.get(&row.id).filter(|order| order.account == REST.account)
+    else {
         return false;
     };
     match row.status.as_str() {
         // Its state no longer follows that of its chain.
         "REPLACED" => order.successor.is_some(),
-        "CANCELED" | "EXPIRED" if !order.is_canceled => false,
+        "CANCELED" | "EXPIRED" if !order.is_canceled() => false,
         _ => log.history(row.id).any(|(_, state)| has_state(row, state)),
     }
 }
 
 /// Whether the order is as this row says, at the end of the log.
 pub(super) fn is_true(row: &OrderRow, log: &Log) -> bool {
-    log.orders.get(&row.id).is_some_and(|order| {
+    log.facts.orders.get(&row.id).is_some_and(|order| {
         is_open(row) == (order.leaves > 0)
             && row.replaced_by == order.successor
             && has_executed(row, log.executed(row.id))
@@ -94,9 +100,9 @@ pub(super) fn fills(log: &Log, trades: Range<u64>) -> impl Iterator<Item = FillR
     let own = log.fills_of(trades).filter(|(key, _)| log.account(key.order) == REST.account);
     own.map(|(key, fill)| FillRow {
         key: *key,
-        shares: fill.shares.into(),
-        price: fill.price(),
-        is_busted: fill.is_busted,
+        shares: fill.quantity,
+        price: Price(fill.price),
+        is_busted: !fill.stands(),
     })
 }
 
@@ -124,22 +130,23 @@ fn stream(log: &Log, span: &Span, findings: &mut Vec<Finding>) {
     }
     let range = owed(span, span.trades.iter().copied());
     for (FillKey { trade, .. }, fill) in log.fills_of(range) {
-        let holds = fill.is_busted || trades.contains(trade);
+        let holds = !fill.stands() || trades.contains(trade);
         demand!(findings, Delivery, holds, "{name} lacks the trade {trade}");
     }
 
     for (_, row) in &span.fills {
-        let holds = log.fills.get(&row.key).is_some_and(|fill| {
-            row.shares == u64::from(fill.shares)
-                && fill.prices.contains(&row.price)
-                && (fill.is_busted || !row.is_busted)
+        let holds = log.fill(row.key).is_some_and(|fill| {
+            row.shares == fill.quantity
+                && fill.prices.contains(&row.price.0)
+                && (!fill.stands() || !row.is_busted)
         });
         demand!(findings, Truth, holds, "{name} has {row:?}");
     }
     let latest: BTreeMap<_, _> = span.fills.iter().map(|(_, row)| (row.key, row)).collect();
     let range = owed(span, span.fills.iter().map(|(is_change, row)| (*is_change, row.key.trade)));
     for fill in fills(log, range.clone()) {
-        let is_settled = log.fills[&fill.key].amended.is_none_or(|at| at < range.end);
+        let is_settled =
+            log.fill(fill.key).and_then(|it| it.amended_at).is_none_or(|at| at < range.end);
         let holds = latest.get(&fill.key).is_some_and(|row| !is_settled || **row == fill);
         demand!(findings, Delivery, holds, "{name} lacks {fill:?}");
     }
@@ -153,7 +160,8 @@ fn stream(log: &Log, span: &Span, findings: &mut Vec<Finding>) {
     let newest = snapshot.max().unwrap_or(0);
     let entered = span.orders.iter().filter(|(_, row)| row.id > newest && is_open(row));
     let range = owed(span, entered.map(|(is_change, row)| (*is_change, row.id)));
-    for (id, _) in log.orders.range(range.clone()).filter(|(_, o)| o.account == REST.account) {
+    for (id, _) in log.facts.orders.range(range.clone()).filter(|(_, o)| o.account == REST.account)
+    {
         // An order leaves this channel with its session. Later amendments come in `fills` alone.
         let is_late = |it: &Change| {
             matches!(it.kind, Kind::Busted | Kind::Corrected) && !log.is_of_today(*id, it.time)

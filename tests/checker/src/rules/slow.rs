@@ -94,7 +94,8 @@ fn rest_requests(evidence: &Evidence, findings: &mut Vec<Finding>) {
             let holds = possible.last().is_none_or(|(sent, _)| !is_late(evidence, sent, entered));
             demand!(findings, Entry, holds, "REST's order entered at {entered}: {call:?}");
         }
-        let is_own = |id: &u64| log.orders.get(id).is_some_and(|it| it.account == REST.account);
+        let is_own =
+            |id: &u64| log.facts.orders.get(id).is_some_and(|it| it.account == REST.account);
         let Some(order) = call.order.filter(is_own) else { continue };
         match (call.step.action, attempts.last()) {
             (Action::Cancel { .. }, _) => {

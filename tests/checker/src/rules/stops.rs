@@ -10,7 +10,7 @@ pub(crate) const IN_FLIGHT_MS: Time = 2 * SLACK_MS;
 pub(super) fn check(evidence: &Evidence, findings: &mut Vec<Finding>) {
     let records = &evidence.records;
     for party in [OUCH_RUNAWAY, FIX_RUNAWAY] {
-        let orders = evidence.logs.iter().flat_map(|log| log.orders.values());
+        let orders = evidence.logs.iter().flat_map(|log| log.facts.orders.values());
         let entered = orders.filter(|order| order.account == party.account).count();
         demand!(findings, Stop, entered == 0, "{entered} orders of the {} entered", party.name);
     }

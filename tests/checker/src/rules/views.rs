@@ -3,6 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Debug;
 
+use rialto_protocol::types::Price;
+
 use super::rest::{fills, is_true};
 use super::{Evidence, Finding, demand};
 use crate::hosts::HOSTS;
@@ -41,8 +43,8 @@ pub(super) fn check(evidence: &Evidence, findings: &mut Vec<Finding>) {
         };
         same("a command", views.errors.first().cloned());
 
-        let is_kept = |order: u64| log.orders[&order].day >= views.first_day;
-        let orders = log.orders.iter().filter(|(id, _)| is_kept(**id));
+        let is_kept = |order: u64| log.facts.orders[&order].day >= views.first_day;
+        let orders = log.facts.orders.iter().filter(|(id, _)| is_kept(**id));
         let own = orders.clone().filter(|(_, order)| order.account == REST.account);
         same(
             "REST's orders",
@@ -51,9 +53,9 @@ pub(super) fn check(evidence: &Evidence, findings: &mut Vec<Finding>) {
         let untrue = views.orders.iter().find(|row| !is_true(row, log));
         same("REST's orders", untrue.map(|row| format!("{row:?}")));
         // Once its day is history, a busted trade has the price at which it was made.
-        let present = |row: &FillRow| match log.fills.get(&row.key) {
-            Some(fill) if row.is_busted && row.price == fill.prices[0] => {
-                FillRow { price: fill.price(), ..*row }
+        let present = |row: &FillRow| match log.fill(row.key) {
+            Some(fill) if row.is_busted && row.price == fill.made.price => {
+                FillRow { price: Price(fill.price), ..*row }
             }
             _ => *row,
         };
@@ -65,16 +67,18 @@ pub(super) fn check(evidence: &Evidence, findings: &mut Vec<Finding>) {
 
         // A row has the shares of its own order, without those of the orders that it replaced.
         let orders =
-            orders.map(|(id, o)| ([*id, o.leaves.into(), o.own.shares.into()], o.leaves > 0));
+            orders.map(|(id, o)| ([*id, o.leaves.into(), log.facts.executed([o]).0], o.leaves > 0));
         same("the reporter's orders", difference(views.reported_orders.iter().copied(), orders));
-        let mut standing: Vec<_> =
-            log.fills.iter().filter(|(key, fill)| !fill.is_busted && is_kept(key.order)).collect();
+        let mut standing: Vec<_> = log
+            .fills_of(0..u64::MAX)
+            .filter(|(key, fill)| fill.stands() && is_kept(key.order))
+            .collect();
         standing.sort_by_key(|(_, fill)| fill.sequence);
-        let standing = standing.iter().map(|(key, f)| (**key, f.shares.into(), f.price()));
+        let standing = standing.iter().map(|(key, f)| (**key, f.quantity, Price(f.price)));
         let reported = views.reported_fills.iter().map(|row| (row.key, row.shares, row.price));
         same("the reporter's executions", difference(reported, standing));
 
-        let traded = log.orders.values().map(|order| &log.days[order.day].session);
+        let traded = log.facts.orders.values().map(|order| &log.days[order.day].session);
         let unarchived = traded.into_iter().find(|session| !views.archived.contains(*session));
         same("the archive", unarchived.map(|session| format!("it lacks {session}")));
 

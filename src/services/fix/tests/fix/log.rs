@@ -3,7 +3,8 @@
 use std::path::Path;
 
 use rialto::event_store::Reader;
-use rialto::types::event::{Event, EventHeader};
+use rialto::types::event::Executed;
+use rialto_harness::oracle::Facts;
 
 /// An event that a broker must be told of.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -19,31 +20,23 @@ pub(crate) struct Fact {
 
 /// The facts that a port's broker must have been told, in the order of the log.
 pub(crate) fn facts(events: &Path, port: u32) -> Vec<Fact> {
-    let mut reader = Reader::open(events).unwrap();
+    let mut oracle = Facts::default();
+    oracle.follow(&mut Reader::open(events).unwrap());
     let mut facts = Vec::new();
-    while let Some(frame) = reader.next_frame().unwrap() {
-        for record in frame.records() {
-            let record = record.unwrap();
-            let header = EventHeader::view(record.lines).unwrap();
-            if header.port.0 != port {
-                continue;
+    for order in oracle.orders.values().filter(|order| order.port.0 == port) {
+        let fact =
+            |sequence, kind| Fact { sequence, kind, order: order.number, quantity: 0, price: 0 };
+        facts.push(fact(order.number, if order.replaces == 0 { "0" } else { "5" }));
+        for fill in order.fills.iter().map(|&index| &oracle.fills[index]) {
+            let Executed { quantity, price, .. } = fill.made;
+            facts.push(Fact { quantity: quantity.0, price: price.0, ..fact(fill.sequence, "F") });
+        }
+        for &(sequence, _, action, _) in &order.steps {
+            if action == "canceled" && sequence != order.number {
+                facts.push(fact(sequence, "4"));
             }
-            let Ok(event) = Event::parse(record.lines) else { continue };
-            let fact = |kind, order, quantity, price| Fact {
-                sequence: record.sequence,
-                kind,
-                order,
-                quantity,
-                price,
-            };
-            facts.extend(match event {
-                Event::Accepted(_) => Some(fact("0", record.sequence, 0, 0)),
-                Event::Replaced(_) => Some(fact("5", record.sequence, 0, 0)),
-                Event::Executed(e) => Some(fact("F", e.order.0, e.quantity.0, e.price.0)),
-                Event::Canceled(e) => Some(fact("4", e.order.0, 0, 0)),
-                _ => None,
-            });
         }
     }
+    facts.sort_by_key(|fact| fact.sequence);
     facts
 }
