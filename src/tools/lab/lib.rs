@@ -1,7 +1,7 @@
 //! The lab: what demonstrates and breaks the exchange.
 //!
 //! [`demo`], [`drill`] and [`soak`] run real processes in a private [`network`]. [`sim`] runs a
-//! whole cluster in one thread from a seed. The harness of the tests is the crate in `harness/`.
+//! whole cluster in one thread from a seed.
 #![warn(clippy::print_stderr)]
 
 pub mod cores;

@@ -1,8 +1,8 @@
 //! A venue of one host that lives as long as its command: [`Local`], for `rialto replay` and
 //! `rialto sandbox`. It is founded as by `rialto init`, and its node supervises the companions.
 //!
-//! The lab and the benchmarks start nodes too. They share its [`children`], [`scratch`] directories
-//! and market files.
+//! The lab, the harness and the benchmarks start nodes too. They share its [`NodeConfig`],
+//! [`children`], [`scratch`] directories and market files.
 #![expect(clippy::must_use_candidate, reason = "these functions are public for the tools alone")]
 #![warn(clippy::print_stderr)]
 
@@ -13,6 +13,7 @@ pub mod error;
 mod keys;
 pub mod market;
 pub mod market_file;
+mod node_config;
 mod plan;
 pub mod program;
 pub mod scratch;
@@ -47,8 +48,9 @@ use self::children::{Children, ProcessId, Said};
 pub use self::custom::TRADERS;
 use self::error::{Error, Result};
 use self::market::{Market, OPERATOR, Participant, USER, WEB};
+pub use self::node_config::{NodeConfig, quoted};
+pub use self::plan::Plan;
 use self::plan::{NOTICE, SEGMENT_MIB, WEB_FOLDER};
-pub use self::plan::{Plan, quoted};
 use self::scratch::Scratch;
 pub use self::site::{Addresses, PortBase, SiteArgs, bind, reachable};
 

@@ -10,6 +10,7 @@ use rialto_control_plane::programs::{API, DESK, FIX, METRICS, REPORTER, VENUE};
 
 use super::keys::KEYS;
 use super::market::{Market, WEB};
+use super::node_config::quoted;
 use super::site::{Addresses, SiteArgs, reachable};
 
 /// Both logs keep a segment in use and one in reserve.
@@ -106,9 +107,4 @@ impl Plan<'_> {
             WEB.port, WEB.account, self.tables,
         )
     }
-}
-
-/// A path as a TOML string.
-pub fn quoted(path: &Path) -> toml::Value {
-    path.to_string_lossy().as_ref().into()
 }

@@ -21,7 +21,6 @@ mod bare;
 mod broker;
 mod command;
 pub mod commands;
-mod config;
 pub mod corpus;
 mod deadlines;
 pub mod fix;
@@ -59,12 +58,12 @@ pub use command::{
     Outcome, command, exit_of, fails, installed, must_end, must_say, output, prints, python,
     rialto, run, signal, succeeds, tied,
 };
-pub use config::NodeConfig;
 pub use deadlines::keep_users_deadlines;
 pub use http::Caller;
 pub use plan::{Backend, Transport, VenuePlan};
 pub use port::Port;
 pub use random::Rng;
+pub use rialto_local::NodeConfig;
 pub use running::Running;
 pub use scratch::Scratch;
 pub use session::Session;

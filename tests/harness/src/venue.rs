@@ -137,7 +137,7 @@ impl Venue {
         let plan = &self.plan;
         let without = Program::ALL.into_iter().filter(|each| !plan.programs.contains(each));
         let without: Vec<_> = without.map(Program::name).collect();
-        let settings = NodeConfig(toml::Table::new()).with(&format!("venue.without = {without:?}"));
+        let settings = NodeConfig::default().with(&format!("venue.without = {without:?}"));
         plan.configure(settings, self.feed()).write(&self.folder.join("settings.toml"))?;
         let mut init = self.command(1, &["init", "--market", "market.toml", "--directory", "1"]);
         init.args([

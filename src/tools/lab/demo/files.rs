@@ -14,8 +14,7 @@ use super::history::History;
 use super::place::{Host, Place};
 use super::{Args, DemoError};
 use crate::cores::SpinningCores;
-use crate::network::files::NodeFile;
-use crate::network::site::ORDER_ENTRY;
+use crate::network::site::lab_config;
 use crate::network::{self, BROKERS_ADDRESS, NODE_ADDRESS, SERVICES_ADDRESS, SUBSCRIBERS_ADDRESS};
 
 /// The node's `recovery.requests` in a lab.
@@ -87,30 +86,21 @@ impl Files {
 fn node_toml(args: &Args, place: &Place, logs: &Path, control: &Path) -> String {
     let Args { backend, symbols, brokers, .. } = args;
     let participants = DemoMarket { symbols: *symbols, brokers: *brokers }.participants();
-    let (more_order_entry, tables) = match place {
-        Place::Lab => (String::new(), tables_in_lab(*backend)),
-        Place::Host(host) => (order_entry_on(host), tables_on(host)),
-    };
-    let file = NodeFile {
-        id: 1,
-        name: "demo",
-        logs,
-        more_logs: if args.on_disk { "" } else { "durability = \"memory\"\n" },
-        control,
-        more_control: "",
-        backend: backend.of_node(),
-        listen: &ORDER_ENTRY.to_string(),
-        allow: BROKERS_ADDRESS,
-        more_order_entry: &more_order_entry,
-        feed_source: NODE_ADDRESS,
-    };
-    let text = file.with(&format!(
-        "{tables}[capacity]\ninstruments = {symbols}\naccounts = {participants}\nports = {}\n",
+    let mut config = lab_config(logs, control, backend.of_node()).with(&format!(
+        "node.name = 'demo'
+         order_entry.allow = ['{BROKERS_ADDRESS}']
+         feed.source = '{NODE_ADDRESS}'
+         capacity = {{ instruments = {symbols}, accounts = {participants}, ports = {} }}",
         participants + 1
     ));
-    // The visitor's machine is not meant to be tuned for an exchange.
-    let text = text.replacen("[node]\n", "[node]\nhost_checks = \"off\"\n", 1);
-    format!("# Made by `rialto demo`.\n{text}")
+    if !args.on_disk {
+        config = config.with("logs.durability = 'memory'");
+    }
+    config = match place {
+        Place::Lab => config.with(&tables_in_lab(*backend)),
+        Place::Host(host) => config.with(&order_entry_on(host)).with(&tables_on(host)),
+    };
+    format!("# Made by `rialto demo`.\n{}", config.0)
 }
 
 fn tables_in_lab(backend: Backend) -> String {
@@ -124,7 +114,8 @@ fn tables_in_lab(backend: Backend) -> String {
 
 /// All brokers have one address, so the limit for a source would be that of the whole market.
 fn order_entry_on(host: &Host) -> String {
-    format!("local = \"{}\"\nframes_per_second_per_source_max = 100000000\n", host.local_entry())
+    let local = host.local_entry();
+    format!("order_entry = {{ local = '{local}', frames_per_second_per_source_max = 100000000 }}")
 }
 
 /// No snapshots are made: the demo never restarts, and their engine would take the brokers' core.
@@ -146,7 +137,7 @@ fn tables_on(host: &Host) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::network::site::FEED;
+    use crate::network::site::{FEED, ORDER_ENTRY};
 
     #[test]
     fn the_demos_configuration_is_proven() {

@@ -40,18 +40,19 @@ pub(super) fn run(args: &Args, memory: &Path) -> Result<(), LabError> {
     };
     let directories = Directories { files: &args.dir, logs: &logs, shared_memory: memory };
     // The drill must not depend on how full this host's disk is.
-    let log_keys = format!(
-        "[logs]\ndurability = \"{}\"\nrefuse_orders_percent = 101\nhand_over_percent = 101\n",
+    let mut settings = format!(
+        "logs = {{ durability = '{}', refuse_orders_percent = 101, hand_over_percent = 101 }}\n",
         args.durability.name()
     );
-    let tables = if args.aeron_feed { aeron_feed::tables(memory) } else { String::new() };
-    let cluster = Cluster::begin_with(&setup, directories, |text| {
-        let text = text.replacen("[logs]\n", &log_keys, 1);
-        match args.cluster_backend {
-            site::BackendArg::Kernel => text + &tables,
-            site::BackendArg::Dpdk => site::with_cluster_port(&text) + &tables,
-        }
-    })?;
+    if args.cluster_backend == site::BackendArg::Dpdk {
+        // The kernel keeps the members' addresses, so the port has one of another subnet.
+        settings += "cluster.network = '10.9.2.0/24'\n";
+        settings += "cluster.dpdk.device = 'net_af_packet1,iface=back'\n";
+    }
+    if args.aeron_feed {
+        settings += &aeron_feed::tables(memory);
+    }
+    let cluster = Cluster::begin(&setup, directories, &settings)?;
     let subscriber = args.aeron_feed.then(|| AeronSubscriber::start(&cluster, &args.dir, memory));
     let outcome = Drill { cluster }.go(args, setup.election_ms, subscriber.transpose()?, &ended)?;
     outcome.tell(args.json, &args.dir)

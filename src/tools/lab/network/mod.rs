@@ -8,11 +8,10 @@
     reason = "these functions are public for `rialto-bench` alone"
 )]
 
-pub mod cluster;
-pub mod files;
+pub(crate) mod cluster;
 mod loss;
-pub mod nodes;
-pub mod site;
+pub(crate) mod nodes;
+pub(crate) mod site;
 
 use std::ffi::OsString;
 use std::io::{self, Read};

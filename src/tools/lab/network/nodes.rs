@@ -18,7 +18,7 @@ pub(crate) const PREFIX: u8 = 24;
 /// The address that moves with the leader.
 pub(crate) const SERVICE: Ipv4Addr = Ipv4Addr::new(10, 9, 0, 1);
 /// The inner process's address in the brokers' network.
-pub const INSIDE: Ipv4Addr = Ipv4Addr::new(10, 9, 0, 100);
+pub(crate) const INSIDE: Ipv4Addr = Ipv4Addr::new(10, 9, 0, 100);
 
 /// One of the networks of a node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -30,17 +30,17 @@ pub(crate) enum Network {
 }
 
 /// A node's own address in the brokers' network, independent of the leader's address.
-pub fn front_address(node: u32) -> Ipv4Addr {
+pub(crate) fn front_address(node: u32) -> Ipv4Addr {
     Ipv4Addr::from_bits(Ipv4Addr::new(10, 9, 0, 10).to_bits() + node)
 }
 
 /// A node's address in the network of the nodes.
-pub fn back_address(node: u32) -> Ipv4Addr {
+pub(crate) fn back_address(node: u32) -> Ipv4Addr {
     Ipv4Addr::from_bits(Ipv4Addr::new(10, 9, 1, 0).to_bits() + node)
 }
 
 /// A command that runs any program in the namespace of a node.
-pub fn program_on(node: u32, program: &Path) -> Command {
+pub(crate) fn program_on(node: u32, program: &Path) -> Command {
     let mut command = Command::new("ip");
     command.args(["netns", "exec", &format!("node{node}")]).arg(program);
     command

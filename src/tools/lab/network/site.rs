@@ -5,10 +5,10 @@ use std::net::{Ipv4Addr, SocketAddrV4};
 use std::path::{Path, PathBuf};
 
 use rialto_local::market_file::MarketFile;
-use rialto_local::quoted;
+use rialto_local::{NodeConfig, quoted};
 use rialto_runtime::counters::CounterReader;
 
-use super::files::NodeFile;
+use super::NODE_PREFIX;
 use super::nodes::{FRONT, NETWORK, PREFIX, SERVICE, back_address, front_address};
 
 /// The address of order entry, which the leader has.
@@ -25,7 +25,7 @@ const ORDERS: u32 = 131_072;
 
 /// Network backend of order entry and feed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]
-pub enum BackendArg {
+pub(crate) enum BackendArg {
     /// Kernel sockets.
     Kernel,
     /// A DPDK port.
@@ -34,7 +34,7 @@ pub enum BackendArg {
 
 impl BackendArg {
     /// The name on the command line and in `node.toml`.
-    pub const fn name(self) -> &'static str {
+    pub(crate) const fn name(self) -> &'static str {
         match self {
             Self::Kernel => "kernel",
             Self::Dpdk => "dpdk",
@@ -63,7 +63,7 @@ impl DurabilityArg {
 
 /// Transport of the messages between nodes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]
-pub enum TransportArg {
+pub(crate) enum TransportArg {
     /// UDP, to each node directly.
     Udp,
     /// UDP, payloads by multicast.
@@ -76,33 +76,33 @@ pub enum TransportArg {
 
 /// Settings of the nodes' configurations.
 #[derive(Clone, Copy, Debug)]
-pub struct Setup {
-    /// Number of nodes; a single node runs without a cluster.
-    pub nodes: u32,
+pub(crate) struct Setup {
+    /// Number of nodes.
+    pub(crate) nodes: u32,
     /// How brokers reach the nodes.
-    pub backend: BackendArg,
+    pub(crate) backend: BackendArg,
     /// How the nodes reach each other.
-    pub transport: TransportArg,
+    pub(crate) transport: TransportArg,
     /// Shortest silence of the leader before an election, in milliseconds.
-    pub election_ms: u32,
+    pub(crate) election_ms: u32,
     /// Number of brokers, each with its own session.
-    pub brokers: u32,
+    pub(crate) brokers: u32,
 }
 
 /// The directories that the nodes of a lab share.
 #[derive(Clone, Copy, Debug)]
-pub struct Directories<'a> {
+pub(crate) struct Directories<'a> {
     /// For configurations, control files and output.
-    pub files: &'a Path,
+    pub(crate) files: &'a Path,
     /// For the logs.
-    pub logs: &'a Path,
+    pub(crate) logs: &'a Path,
     /// For Aeron's buffers.
-    pub shared_memory: &'a Path,
+    pub(crate) shared_memory: &'a Path,
 }
 
 /// The directories of one node.
 #[derive(Debug)]
-pub struct NodeDirectories {
+pub(crate) struct NodeDirectories {
     pub(crate) host: u32,
     dir: PathBuf,
     logs: PathBuf,
@@ -120,7 +120,7 @@ pub(crate) fn market(dir: &Path) -> PathBuf {
 }
 
 /// The file of the ports' secrets.
-pub fn secrets(dir: &Path) -> PathBuf {
+pub(crate) fn secrets(dir: &Path) -> PathBuf {
     dir.join("secrets")
 }
 
@@ -147,64 +147,41 @@ impl NodeDirectories {
         self.logs.join("events")
     }
 
-    /// The directory of the node's logs.
-    pub fn logs(&self) -> &Path {
-        &self.logs
-    }
-
     /// The value of a `replica.` counter of the node; 0 if it has none.
     pub(crate) fn counter(&self, name: &str) -> u64 {
-        self.value(&format!("replica.{name}"))
-    }
-
-    /// The value of any counter of the node; 0 if it has none.
-    pub fn value(&self, name: &str) -> u64 {
         let Ok(reader) = CounterReader::open(&self.logs) else { return 0 };
+        let name = format!("replica.{name}");
         reader.counters().find(|(counter, _)| *counter == name).map_or(0, |(_, value)| value)
     }
 
-    /// The address at which the node accepts brokers while it leads.
-    pub fn order_entry(&self, setup: &Setup) -> SocketAddrV4 {
-        // A single node has no address that moves, but a DPDK port needs one that the kernel lacks.
-        if setup.nodes > 1 || setup.backend == BackendArg::Dpdk {
-            ORDER_ENTRY
-        } else {
-            SocketAddrV4::new(front_address(self.host), ORDER_ENTRY.port())
-        }
-    }
-
-    /// The text of the node's configuration file.
-    pub(crate) fn config_text(&self, setup: &Setup) -> String {
+    /// The node's configuration.
+    pub(crate) fn settings(&self, setup: &Setup) -> NodeConfig {
         let Self { host, dir, logs, .. } = self;
-        let is_cluster = setup.nodes > 1;
-        let moves = is_cluster && setup.backend == BackendArg::Kernel;
-        let interface = if moves { format!("interface = \"{FRONT}\"\n") } else { String::new() };
-        let cluster = if is_cluster { self.cluster_text(setup) } else { String::new() };
-        let dpdk = format!(
-            "[dpdk]\neal_args = [\"--no-pci\", \"--no-telemetry\", \"--no-huge\", \"-m\", \"128\", \
-             \"--no-shconf\"]\ndevice = \"net_af_packet0,iface={FRONT}\"\n"
-        );
-        let dpdk = if setup.backend == BackendArg::Dpdk { dpdk.as_str() } else { "" };
-        let file = NodeFile {
-            id: *host,
-            name: &format!("lab-{host}"),
-            logs,
-            more_logs: "command_segment_mib = 16\nevent_segment_mib = 16\n",
-            control: &dir.join(format!("control{host}")),
-            more_control: &format!("cluster_key_file = {}\n", quoted(&cluster_key(dir))),
-            backend: setup.backend,
-            listen: &self.order_entry(setup).to_string(),
-            allow: &format!("{NETWORK}/{PREFIX}"),
-            more_order_entry: &format!(
-                "{interface}connections_max = 64\nconnections_per_source_max = 64\n\
-                 messages_per_second_max = 1000000\n"
-            ),
-            feed_source: &front_address(*host).to_string(),
-        };
-        file.with(&format!(
-            "[snapshots]\nevery_commands = 0\n{dpdk}\
-             [capacity]\norders = {ORDERS}\nports = 64\naccounts = 64\ninstruments = 64\n{cluster}"
-        ))
+        let config = lab_config(logs, &dir.join(format!("control{host}")), setup.backend)
+            .segments(16)
+            .with(&format!(
+                "node = {{ id = {host}, name = 'lab-{host}' }}
+                 control.cluster_key_file = {key}
+                 feed.source = '{source}'
+                 snapshots.every_commands = 0
+                 capacity = {{ orders = {ORDERS}, ports = 64, accounts = 64, instruments = 64 }}
+                 [order_entry]
+                 allow = ['{NETWORK}/{PREFIX}']
+                 connections_max = 64
+                 connections_per_source_max = 64
+                 messages_per_second_max = 1000000",
+                key = quoted(&cluster_key(dir)),
+                source = front_address(*host),
+            ))
+            .with(&self.cluster_text(setup));
+        match setup.backend {
+            BackendArg::Kernel => config.with(&format!("order_entry.interface = '{FRONT}'")),
+            BackendArg::Dpdk => config.with(&format!(
+                "[dpdk]
+                 eal_args = ['--no-pci', '--no-telemetry', '--no-huge', '-m', '128', '--no-shconf']
+                 device = 'net_af_packet0,iface={FRONT}'"
+            )),
+        }
     }
 
     fn cluster_text(&self, setup: &Setup) -> String {
@@ -213,7 +190,7 @@ impl NodeDirectories {
             let address = SocketAddrV4::new(back_address(host), CONSENSUS_PORT);
             let _infallible = write!(members, "{{ host = {host}, address = \"{address}\" }}, ");
         }
-        let aeron = format!("[cluster.aeron]\ndirectory = \"{}\"\n", self.aeron.display());
+        let aeron = format!("[cluster.aeron]\ndirectory = {}\n", quoted(&self.aeron));
         let (transport, aeron) = match setup.transport {
             TransportArg::Udp => ("udp", String::new()),
             TransportArg::UdpMulticast => ("udp", format!("group = \"{PAYLOADS}\"\n")),
@@ -230,16 +207,17 @@ impl NodeDirectories {
     }
 }
 
-/// A node's configuration with replication moved to a DPDK port on the nodes' network. The kernel
-/// keeps the members' addresses there, so the port has one of another subnet.
-#[must_use]
-pub fn with_cluster_port(text: &str) -> String {
-    let keys = "network = \"10.9.2.0/24\"\ndpdk.device = \"net_af_packet1,iface=back\"\n";
-    text.replacen("[cluster]\n", &format!("[cluster]\n{keys}"), 1)
+/// The settings that the nodes of the demo and of the drill share.
+pub(crate) fn lab_config(logs: &Path, control: &Path, backend: BackendArg) -> NodeConfig {
+    let backend = backend.name();
+    NodeConfig::new(logs, control).with(&format!(
+        "order_entry = {{ backend = '{backend}', listen = '{ORDER_ENTRY}', prefix = {NODE_PREFIX} }}
+         feed.group = '{FEED}'"
+    ))
 }
 
 /// The name of a broker's port; brokers are numbered from 1.
-pub fn port(broker: u32) -> String {
+pub(crate) fn port(broker: u32) -> String {
     format!("BRK{broker:02}")
 }
 

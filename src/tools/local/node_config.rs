@@ -1,4 +1,6 @@
-//! Writes `node.toml`: a base with the keys that every node needs, and changes to it in TOML.
+//! Writes the `node.toml` of every node that a tool or a test starts, or the settings that
+//! `rialto init` gets for it: a base, and changes to it in TOML.
+#![expect(clippy::missing_panics_doc, reason = "the TOML is the program's own, never a user's")]
 
 use std::net::{SocketAddr, SocketAddrV4};
 use std::path::Path;
@@ -8,16 +10,22 @@ use rialto_config::venue::merge;
 use toml::Table;
 
 /// The configuration of a node.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 pub struct NodeConfig(pub Table);
 
+/// A path as a TOML string.
+pub fn quoted(path: &Path) -> toml::Value {
+    path.to_string_lossy().as_ref().into()
+}
+
 impl NodeConfig {
-    /// Node 1, without host checks and without services.
+    /// Node 1 without a venue. It has no host checks, because its machine is not meant to be tuned
+    /// for an exchange.
     pub fn new(logs: &Path, control: &Path) -> Self {
-        Self(Table::new())
+        Self::default()
             .with("node = { id = 1, name = 'test', host_checks = 'off' }")
-            .with(&format!("logs.directory = '{}'", logs.display()))
-            .with(&format!("control.directory = '{}'", control.display()))
+            .with(&format!("logs.directory = {}", quoted(logs)))
+            .with(&format!("control.directory = {}", quoted(control)))
     }
 
     /// A small node on the DPDK port of `hwconfig/lab.sh`, at 10.9.0.1:9001, with `logs` and
@@ -31,16 +39,16 @@ impl NodeConfig {
         )
     }
 
-    /// Reads a file. Panics if it is missing or not TOML.
+    /// Reads a file that a tool or a test has written.
     pub fn read(path: &Path) -> Self {
-        Self(fs::read_to_string(path).unwrap().parse().unwrap())
+        Self::default().with(&fs::read_to_string(path).expect("the node has its file"))
     }
 
-    /// Adds or replaces the keys in `changes`. Panics if that is not TOML.
+    /// Adds or replaces the keys in `changes`.
     #[must_use]
     #[track_caller]
     pub fn with(mut self, changes: &str) -> Self {
-        merge(&mut self.0, changes.parse().unwrap());
+        merge(&mut self.0, changes.parse().expect("the changes are TOML"));
         self
     }
 
@@ -61,12 +69,15 @@ impl NodeConfig {
     }
 
     /// Writes the file.
+    ///
+    /// # Errors
+    /// An error of the operating system.
     pub fn write(&self, path: &Path) -> io::Result<()> {
         fs::write(path, self.0.to_string())
     }
 
     /// The `directory` of a section.
-    pub(crate) fn directory(&self, section: &str) -> &Path {
-        Path::new(self.0[section]["directory"].as_str().unwrap())
+    pub fn directory(&self, section: &str) -> &Path {
+        Path::new(self.0[section]["directory"].as_str().expect("a path is a string"))
     }
 }
