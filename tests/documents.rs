@@ -76,10 +76,10 @@ fn the_readme_is_short_and_has_the_figures_of_the_performance_page() {
     let page = Page::read("docs/reference/performance.md").text;
     assert!(page.len() <= 12_500, "performance.md has {} bytes", page.len());
     let headlines = [
-        "day-headline.43000.order",
-        "day-headline.43000.bare_write",
-        "day-headline.memory.43000.order",
-        "day-headline.carried_per_s",
+        "headline.43000.order",
+        "headline.43000.bare_write",
+        "headline.memory.43000.order",
+        "headline.carried_per_s",
         "cluster-long.gap_ms.p50",
     ];
     for key in headlines {

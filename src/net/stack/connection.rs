@@ -5,7 +5,7 @@
 //! With thousands of connections, neither the state of a connection is in the cache nor its memory
 //! pages in the TLB when a segment arrives. So the state is aligned to cache lines, and the sockets
 //! are next to each other in memory instead of each before its buffers. With 1,000 sessions this
-//! makes receiving an order measurably faster (`rialto bench sessions`).
+//! makes receiving an order measurably faster.
 
 use std::net::SocketAddrV4;
 
