@@ -14,6 +14,8 @@
 //! here, hidden, for the project's own programs and tests, and may change in any release.
 #![warn(missing_docs, clippy::missing_errors_doc, clippy::missing_panics_doc)]
 
+// The manifest has these two only for their features.
+use {log as _, regex_automata as _};
 #[doc(inline)]
 pub use {rialto_client as client, rialto_protocol::types, rialto_protocol::wire};
 #[doc(hidden)]
