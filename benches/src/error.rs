@@ -6,8 +6,6 @@ use std::path::PathBuf;
 use rialto::agent::AgentError;
 use rialto::client::ClientError;
 use rialto::config::ConfigError;
-use rialto::consensus::NodeFailure;
-use rialto::consensus::udp::UdpError;
 use rialto::counters::CountersError;
 use rialto::engine::{ApplyError, CommandError};
 use rialto::event_store::{SnapshotFileError, StoreError};
@@ -135,15 +133,6 @@ pub(crate) enum BenchError {
     /// The views of the feed bench failed.
     #[error(transparent)]
     View(#[from] ViewError),
-    /// A consensus node of the commit bench failed.
-    #[error(transparent)]
-    Node(#[from] NodeFailure),
-    /// The leader of the commit bench lost its leadership, or has no room for a batch.
-    #[error("the leader refused a batch: it no longer leads, or too many wait for their commit")]
-    NotProposed,
-    /// The transport between the nodes of the commit bench failed.
-    #[error(transparent)]
-    Transport(#[from] UdpError),
     /// The publisher of the feed failed.
     #[error("{0}")]
     Stage(AgentError),

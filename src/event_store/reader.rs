@@ -338,7 +338,7 @@ impl Reader {
     }
 
     /// The position of the next frame after one that ends at `end`.
-    pub(crate) fn next_start(&self, end: Position) -> Position {
+    pub(crate) fn frame_start_after(&self, end: Position) -> Position {
         self.log.next_start(end)
     }
 

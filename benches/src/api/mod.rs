@@ -14,8 +14,8 @@ mod site;
 mod subscribers;
 mod wrk;
 
+use std::thread;
 use std::time::Duration;
-use std::{fs, thread};
 
 use rialto::sys::process::raise_file_limit;
 use rialto_console::println;

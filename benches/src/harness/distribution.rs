@@ -55,11 +55,6 @@ impl Distribution {
         self.0.saturating_record(nanos);
     }
 
-    /// Adds all times of another distribution.
-    pub(crate) fn add(&mut self, other: &Self) {
-        self.0.add(&other.0).expect("all distributions have the same bounds");
-    }
-
     pub(crate) fn len(&self) -> u64 {
         self.0.len()
     }

@@ -72,11 +72,6 @@ pub(crate) fn hundredths(value: f64) -> f64 {
     (value * 100.0).round() / 100.0
 }
 
-/// Nanoseconds as microseconds, cut to one decimal.
-pub(crate) fn micros(nanos: u64) -> f64 {
-    f64::from(u32::try_from(nanos / 100).unwrap_or(u32::MAX)) / 10.0
-}
-
 /// Rounds to three decimals.
 pub(crate) fn rounded(value: f64) -> f64 {
     (value * 1_000.0).round() / 1_000.0

@@ -3,15 +3,12 @@
 
 use std::path::PathBuf;
 use std::process::{Command, Stdio};
-use std::time::Duration;
 use std::{env, io};
 
 use rialto::cli::logging::pass_on;
 use rialto::config::venue::Program;
-pub(crate) use rialto_harness::tied;
-use rialto_harness::{SMALL_MARKET, VenuePlan};
+pub(crate) use rialto_harness::{SMALL_MARKET, VenuePlan};
 use rialto_lab::LabError;
-use rialto_local::children::{Children, ProcessId, Said};
 use rialto_local::scratch::{Scratch, temp_dir_on_disk};
 use serde::de::DeserializeOwned;
 
@@ -65,26 +62,6 @@ fn missing(path: PathBuf, package: &'static str) -> BenchError {
 /// The file of this program.
 pub(crate) fn exe() -> Result<PathBuf, BenchError> {
     env::current_exe().map_err(BenchError::file("/proc/self/exe"))
-}
-
-/// Waits for the successful end of a process, and returns its last line of output.
-pub(crate) fn last_line(
-    children: &mut Children,
-    id: ProcessId,
-    limit: Duration,
-) -> Result<String, BenchError> {
-    let mut last = String::new();
-    loop {
-        match children.next_said(limit) {
-            None => return Err(children.slow(id, "end", limit).into()),
-            Some((said, Said::Line(line))) if said == id => last = line,
-            Some((said, Said::End)) if said == id => break,
-            Some((other, Said::End)) => return Err(children.ended(other).into()),
-            Some(_) => {}
-        }
-    }
-    children.join(id, limit)?;
-    Ok(last)
 }
 
 /// Reads the line of JSON with which another process of the bench reports.

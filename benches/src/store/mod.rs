@@ -32,7 +32,6 @@ use crate::harness::outcome::Outcome;
 use crate::harness::programs::{beside, said};
 use crate::harness::scratch;
 
-pub(crate) use append::pool;
 pub(crate) use tail::{ReaderArgs, run_reader};
 
 /// Arguments of `rialto bench store`.

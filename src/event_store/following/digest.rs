@@ -402,7 +402,7 @@ mod tests {
             assert!(!reader.resume(frame.start.plus(64), hash));
             assert!(!reader.resume(log.chain().end, log.chain().hash));
             assert!(reader.resume(end, hash));
-            assert_eq!(reader.next_frame().unwrap().unwrap().header, &next);
+            assert_eq!(reader.next_frame().unwrap().unwrap().header, next);
         }
     }
 

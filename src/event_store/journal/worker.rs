@@ -138,7 +138,7 @@ impl Worker {
         })?;
 
         let mut batch = Batch { write: Extent { from, to: from }, commands: 0 };
-        while let Some(line) = copied.get(line_of(self.log.next_start(batch.write.to))) {
+        while let Some(line) = copied.get(line_of(self.log.frame_start_after(batch.write.to))) {
             let header: &FrameHeader = transmute_ref!(line);
             if line_of(frame_end(header)) > count {
                 break;

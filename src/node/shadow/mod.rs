@@ -138,7 +138,7 @@ impl Shadow {
                 }
             };
             if !will_grow {
-                return Err(NoLimits(commands.directory().to_owned()).into());
+                return Err(NoLimits(commands.directory()).into());
             }
             if stop.is_set() {
                 return Ok(None);
@@ -202,7 +202,7 @@ impl Shadow {
         }
         let last = self.engine.next_command() - 1;
         if self.commands.writer()? == WriterState::Died {
-            let path = self.commands.directory().to_owned();
+            let path = self.commands.directory();
             return Err(ShadowError::WriterDied { path, last });
         }
         println!("the node stopped in order; all commands up to {last} were applied");

@@ -64,7 +64,7 @@ pub fn prefer_short_slices() {
 }
 
 /// The threads of a process.
-pub fn threads_of(process: u32) -> impl Iterator<Item = u32> {
+fn threads_of(process: u32) -> impl Iterator<Item = u32> {
     let threads = fs::read_dir(format!("/proc/{process}/task")).into_iter().flatten().flatten();
     threads.filter_map(|thread| thread.file_name().to_str()?.parse().ok())
 }

@@ -105,6 +105,7 @@ mod dpdk {
     use std::thread;
     use std::time::{Duration, Instant};
 
+    use rialto_console::println;
     use rialto_net::arp::{ArpOperation, ArpPacket};
     use rialto_net::device::Device as _;
     use rialto_net::ethernet::{ETHER_TYPE_ARP, EthernetHeader, MacAddress};

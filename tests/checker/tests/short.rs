@@ -1,5 +1,4 @@
 //! The checker's short run: some faults, three short days, and no limits in seconds. Also its soak.
-#![expect(clippy::unwrap_used, reason = "this is a test, its helpers too")]
 
 use std::fs;
 use std::os::unix::fs::PermissionsExt as _;

@@ -8,7 +8,6 @@ mod world;
 use rialto::types::command::Command;
 use rialto::types::{FRAME_COMMANDS_MAX, Nanos, Side};
 use rialto::wire::soup::CLIENT_HEARTBEAT;
-use rialto_harness::Rng;
 
 use self::world::{BrokerHost, World};
 

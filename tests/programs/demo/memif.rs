@@ -6,7 +6,7 @@ use std::net::TcpListener;
 use std::path::Path;
 use std::process::Command;
 
-use rialto::sys::scheduling::{CoreSet, thread_id, threads_of};
+use rialto::sys::scheduling::{CoreSet, thread_id};
 use rialto_harness::process::{command_line, family, is_running, thread_named};
 use rialto_harness::{Scratch, eventually, must_say, signal, succeeds};
 use serde_json::Value;
@@ -151,7 +151,7 @@ fn after_sigkill_no_process_or_socket_remains_and_the_next_demo_removes_the_logs
     signal(all[0], "KILL");
     demo.started.process.kill().unwrap();
     demo.started.process.wait().unwrap();
-    eventually("all processes end", || !all.iter().any(is_running));
+    eventually("all processes end", || !all.iter().copied().any(is_running));
     assert!(!has_socket());
 
     let next = result(command(&demo.directory, "1").args(["--backend", "memif"]));

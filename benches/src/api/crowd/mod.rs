@@ -14,7 +14,6 @@ use rialto::types::Side;
 use rialto_harness::http::now;
 use rialto_harness::{Caller, order, process};
 use rialto_runtime::sync::lock;
-use rialto_runtime::sys::scheduling::threads_of;
 use serde::Serialize;
 use tokio::runtime::Builder;
 

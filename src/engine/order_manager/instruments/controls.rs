@@ -42,7 +42,7 @@ pub(crate) struct Controls {
     /// The centre of the static corridor: the last auction's price, or the session's first one.
     pub(crate) anchor: Price,
     /// The reference price for further sessions of the date; 0 = they compute their own.
-    pub(super) date_reference: Price,
+    pub(in crate::order_manager) date_reference: Price,
     /// The first event of the session.
     pub(crate) session_start: u64,
     /// Trades before this event were made under another reference price, perhaps before a split.

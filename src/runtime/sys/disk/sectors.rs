@@ -12,7 +12,6 @@ use std::path::PathBuf;
 
 use rustix::fs::{Advice, fadvise};
 
-use super::file;
 use super::uncached::{open_direct, open_direct_if_possible};
 
 /// The unit in which a file is unreadable. Direct I/O is aligned to it.

@@ -1,6 +1,6 @@
 //! A cluster in its lab: each node is a process in a network namespace of its own.
 
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::time::{Duration, Instant};
 use std::{fs, io, thread};
 

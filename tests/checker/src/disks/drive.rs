@@ -7,8 +7,6 @@ use std::os::unix::fs::FileExt as _;
 
 use rialto_runtime::rng::Rng;
 
-use crate::script::random_for;
-
 /// The unit that a drive writes whole or not at all.
 const SECTOR_BYTES: usize = 512;
 /// A fuller cache stores its oldest writes without a flush.
@@ -88,6 +86,7 @@ impl Drive {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::script::random_for;
 
     const SECTORS: usize = 64;
     const BYTES: usize = SECTORS * SECTOR_BYTES;

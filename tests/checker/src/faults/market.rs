@@ -29,10 +29,10 @@ impl Run {
     pub(super) fn halt(&mut self) -> Result<(), Failure> {
         self.command("halt --symbol ACME --reason T1", |log| log.halts == 1)?;
         self.command("halt", |log| log.halts == 2)?;
-        let orders = self.venue.witness.log().orders.len();
+        let orders = self.venue.witness.log().facts.orders.len();
         self.hand_over()?;
         self.command("resume", |log| log.halts == 1)?;
-        if self.venue.witness.log().orders.len() > orders {
+        if self.venue.witness.log().facts.orders.len() > orders {
             return Err("a halted share has taken orders".into());
         }
         self.command("resume --symbol ACME --auction-ms 2000", |log| log.halts == 0)

@@ -11,7 +11,6 @@ use std::time::{Duration, Instant};
 
 use rialto_protocol::types::{Side, Symbol};
 use rialto_runtime::sys::disk::file::drop_cached;
-use rialto_runtime::sys::scheduling::threads_of;
 
 pub(crate) use self::member::market;
 use self::member::{COPY, ORDERS, QUIET, Request, SHARES, log_in, next_kind, symbol};

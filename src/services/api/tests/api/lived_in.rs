@@ -212,7 +212,7 @@ impl Query<'_> {
             let stop = it.conditions.stop().map(|stop| self.price(it.instrument, stop.0));
             let triggered = stop.is_some().then_some(!last.waits);
             let replaces = self.facts.orders.get(&it.replaces).map(|it| it.first);
-            let successor = (last.successor != 0).then_some(last.successor);
+            let successor = last.successor;
             json!([
                 it.number,
                 it.id,

@@ -24,7 +24,7 @@ use crate::rows_of;
 fn every_table_and_the_feed_agree_with_the_history() {
     let ((scratch, mut exchange), mut of_engine) = (new_exchange(), BTreeMap::new());
     live(&mut exchange, rialto_harness::seed(), |it| {
-        _ = of_engine.insert(it.facts().day, it.balances())
+        of_engine.insert(it.facts().day, it.balances());
     });
     of_engine.insert(exchange.facts().day, exchange.balances());
     exchange.end_day();

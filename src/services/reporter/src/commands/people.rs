@@ -1,9 +1,9 @@
 //! `rialto report people`: commands for the exchange's staff who decide about applicants.
 
 use std::env;
-use std::fs::{self, File};
+use std::fs::File;
 use std::io::Write as _;
-use std::os::unix::fs::{MetadataExt as _, OpenOptionsExt as _};
+use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::{Path, PathBuf};
 
 use rialto_reports::{Decision, OpenKey, People, ReportError};

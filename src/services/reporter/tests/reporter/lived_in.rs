@@ -128,7 +128,10 @@ impl Report<'_> {
     fn orders(&self) {
         let row = |it: &Order| {
             let (executed, value) = self.facts.executed([it]);
-            let itself = self.facts.orders.get(&it.successor).filter(|next| next.first == it.first);
+            let itself = it
+                .successor
+                .map(|next| &self.facts.orders[&next])
+                .filter(|next| next.first == it.first);
             let state = match *it.steps.last().unwrap() {
                 _ if itself.is_some_and(|next| next.day == it.day) => "triggered",
                 _ if itself.is_some() => "carried",
@@ -154,7 +157,7 @@ impl Report<'_> {
                 it.leaves,
                 state,
                 it.replaces,
-                it.successor
+                it.successor.unwrap_or(0)
             ])
         };
         let columns = "order_number first_order account symbol side price stop quantity \
@@ -171,7 +174,7 @@ impl Report<'_> {
     /// The lives of all orders that have traded, and have had several numbers.
     fn order(&self) {
         let (facts, mut reports) = (self.facts, Reports::open(self.database).unwrap());
-        for last in facts.orders.values().filter(|it| it.successor == 0 && it.replaces != 0) {
+        for last in facts.orders.values().filter(|it| it.successor.is_none() && it.replaces != 0) {
             if facts.chain(last).all(|it| it.fills.is_empty()) {
                 continue;
             }

@@ -25,7 +25,7 @@ pub(crate) fn pages_agree(scratch: &Scratch, database: &Location, facts: &Facts)
         let orders = rows(|see| reports.past_orders(&all, see));
         let right = facts.client_orders(account).map(|[it, last]| {
             let (executed, value) = facts.executed(facts.chain(last));
-            json!([it.number, last.symbol, it.side, executed, value, last.successor])
+            json!([it.number, last.symbol, it.side, executed, value, last.successor.unwrap_or(0)])
         });
         same_rows(&orders, "order_number symbol side executed value successor", right);
         let executions = rows(|see| reports.past_executions(&all, see));
