@@ -17,6 +17,7 @@ echo "RIALTO_SEED=$RIALTO_SEED"
 SEEDED='binary(=fuzz) | binary(=event_store) | package(=rialto-net) | package(=rialto-lab)'
 SEEDED+=' | package(=rialto-local) | package(=rialto-workloads)'
 SEEDED+=' | package(=rialto-harness) | test(/^(lived_in|orders::ends|fairness|regulators)::/)'
+SEEDED+=' | test(/^(pruned|supervision|live_strategies|recorded_trades)::/)'
 SEEDED+=' | binary(=node) & test(/::(lossy|tcp|bad_input|one_bad_file|recovery|upgrade)::/)'
 # Those that get their inputs from proptest.
 PROPERTIES='package(=rialto-engine) | package(=rialto-protocol) | package(=rialto-gateway)'

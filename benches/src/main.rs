@@ -2,8 +2,8 @@
 //! with something to compare it with, measured in the same run. The measured nodes run as they do
 //! in use: they are processes of the program `rialto` beside this one.
 //!
-//! A module here is a bench, with its arguments, its measurements and its report. The module
-//! `harness` is what they share, and makes of each result what the user wants.
+//! A module here is a bench, with its arguments, its measurements and its report; `venue` has four.
+//! The module `harness` is what they share, and makes of each result what the user wants.
 #![warn(clippy::print_stderr)]
 
 mod all;
@@ -66,7 +66,7 @@ enum Bench {
     Replay(replay::Args),
     /// Measure how fast the reporter stores events in a database, and answers questions.
     Report(report::Args),
-    /// Run all benches, and make one result of theirs.
+    /// Run all benches but `day` and `history`, and make one result of theirs.
     All(all::Args),
     /// Write the figures of a result into the tables of a Markdown page.
     Page(page::Args),

@@ -500,7 +500,7 @@ fn the_client_reports_a_login_for_messages_that_do_not_exist() {
 mod long {
     use super::*;
 
-    /// `tests/datagrams.rs` has the timeout with an injected clock.
+    /// `tests/pipeline/datagrams.rs` has the timeout with an injected clock.
     #[test]
     fn a_silent_session_ends_and_one_with_heartbeats_stays() {
         let node = Node::start_with(&Setup { grace_ms: 100, ..Setup::default() });
