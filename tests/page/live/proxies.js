@@ -1,6 +1,6 @@
 // A customer behind real proxies:   node live/proxies.js NAME "ADDRESS..."
-// `src/services/api/tests/api/access/proxies.rs` starts them, and plays the exchange: each line of output
-// asks it for an act, and it answers on standard input. The last address is HAProxy's.
+// `src/services/api/tests/api/access/proxies.rs` starts them, and plays the exchange: each line
+// of output asks it for an act, and it answers on standard input. The last address is HAProxy's.
 
 import assert from 'node:assert/strict';
 import { createInterface } from 'node:readline';

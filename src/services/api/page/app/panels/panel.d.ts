@@ -2,7 +2,7 @@
 
 import type { NewOrder, Order, Product, Resolution, Side, Terms } from '../../messages';
 import type { Model, Part } from '../model';
-import type { ShowRefusal } from '../requests';
+import type { ShowRefusal } from '../orders/requests';
 
 export type Mount = (model: Model, actions: Actions) => Panel;
 

@@ -6,7 +6,7 @@ import { whole } from '../../format.js';
 /** @import { Cluster, ClusterNode } from '../../../messages' */
 /** @typedef {Partial<Omit<ClusterNode, 'role'>> & { host: number, role: string }} Host */
 
-/** @type {import('./panel').Mount} */
+/** @type {import('../panel').Mount} */
 export function mountCluster(model) {
   /** @type {Rows<Host>} */
   const rows = new Rows(byId('cluster'), 'node-row');

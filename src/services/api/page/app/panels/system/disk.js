@@ -3,7 +3,7 @@
 import { byId, cellsOf, write } from '../../dom.js';
 import { duration, short, whole } from '../../format.js';
 
-/** @type {import('./panel').Mount} */
+/** @type {import('../panel').Mount} */
 export function mountDisk(model) {
   const figures = byId('disk');
   const cells = cellsOf(figures);

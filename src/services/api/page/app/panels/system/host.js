@@ -8,7 +8,7 @@ import { Rows, byId, write } from '../../dom.js';
 const WORDS = { fail: 'Fail', warn: 'Warn', skip: 'Skip', pass: 'OK' };
 const ORDER = Object.keys(WORDS);
 
-/** @type {import('./panel').Mount} */
+/** @type {import('../panel').Mount} */
 export function mountHost(model) {
   /** @type {Rows<Check>} */
   const rows = new Rows(byId('checks'), 'check-row');

@@ -10,7 +10,7 @@ import { stageDescription, stageName } from './stages.js';
 /** The logarithmic axis, in nanoseconds. The style sheet draws a grid line at each decade. */
 const DECADES = [1e2, 1e3, 1e4, 1e5, 1e6, 1e7];
 
-/** @type {import('./panel').Mount} */
+/** @type {import('../panel').Mount} */
 export function mountLatency(model) {
   /** @type {Rows<Times & { name: string, description: string }>} */
   const rows = new Rows(byId('stages'), 'stage-row');

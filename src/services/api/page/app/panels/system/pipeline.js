@@ -4,7 +4,7 @@ import { Rows, byId, cellsOf, setShare, write } from '../../dom.js';
 import { duration } from '../../format.js';
 import { stageName } from './stages.js';
 
-/** @type {import('./panel').Mount} */
+/** @type {import('../panel').Mount} */
 export function mountPipeline(model) {
   const pipeline = byId('pipeline');
   const { whole } = cellsOf(pipeline);

@@ -20,7 +20,7 @@ const DROPS = {
   expelled: 'Access revoked',
 };
 
-/** @type {import('./panel').Mount} */
+/** @type {import('../panel').Mount} */
 export function mountPort(model) {
   /** @type {Rows<{ name: string, values: number[] }>} */
   const rates = new Rows(byId('rates'), 'rate-row');

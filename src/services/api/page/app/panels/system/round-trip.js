@@ -4,7 +4,7 @@ import { byId, cellsOf, setShare, write } from '../../dom.js';
 import { duration } from '../../format.js';
 import { ROUND_TRIPS_MAX } from '../../model.js';
 
-/** @type {import('./panel').Mount} */
+/** @type {import('../panel').Mount} */
 export function mountRoundTrip(model) {
   const panel = byId('answer');
   const cells = cellsOf(panel);

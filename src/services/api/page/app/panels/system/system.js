@@ -25,7 +25,7 @@ const CAUSES = {
 export const currentStats = ({ link, known, stats }) =>
   link === 'live' && known.has('stats') ? stats : null;
 
-/** @type {import('./panel').Mount} */
+/** @type {import('../panel').Mount} */
 export function mountSystem(model) {
   return {
     shows: ['stats', 'link'],
