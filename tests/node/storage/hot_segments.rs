@@ -62,7 +62,11 @@ fn losing_the_hot_segments_of_a_killed_node_counts_as_a_power_cut() {
         for question in [["book", "ACME"], ["market", "export"], ["market", "show"]] {
             let mut command = rialto();
             command.args(question).arg("--config").arg(node.site.config());
-            must_say(&fails(&mut command), &["may lack its last frames", "start the node"]);
+            let said = fails(&mut command);
+            // The journal names the loss first if the kill has come before the segment's write.
+            let is_journaled = logs == Logs::OnDisk && said.contains("is only in this journal");
+            assert!(is_journaled || said.contains("may lack its last frames"), "{said}");
+            must_say(&said, &["start the node"]);
         }
         let (_, dump) = run(rialto().args(["log", "dump"]).arg(node.site.logs.join("commands")));
         must_say(&dump, &["warning: the log in", "may lack its last frames"]);
