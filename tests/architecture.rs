@@ -45,7 +45,7 @@ const INNER_LAYERS: &[(&str, &[&str])] = &[
     ("protocol/types", &["events"]),
     ("runtime/sys", &[]),
     ("runtime/ring", &["sys"]),
-    ("runtime/agent", &["sys"]),
+    ("runtime/agent", &["sys", "rng"]),
     ("runtime/counters", &["sys", "ring", "agent", "counter_set", "deadlines"]),
     ("engine/matching", &[]),
     ("engine/order_manager", &[]),

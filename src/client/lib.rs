@@ -1,7 +1,7 @@
 //! Participants' side of the protocols: blocking clients over kernel sockets. A strategy begins
 //! with [`Venue`]. [`SessionClient`] and [`FeedSocket`] are the parts for a client of your own.
 //!
-//! No stage of the exchange imports this module, and it uses only what participants can know.
+//! No stage of the exchange imports this crate, and it uses only what participants can know.
 #![warn(missing_docs, clippy::missing_errors_doc, clippy::missing_panics_doc)]
 
 mod addresses;

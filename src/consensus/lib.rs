@@ -1,6 +1,6 @@
-//! Consensus: Raft orders the frames of the command log. This module does not interpret their
+//! Consensus: Raft orders the frames of the command log. This crate does not interpret their
 //! contents, and reads no clock, file or socket: time, log, control file and transport are
-//! arguments. The node provides one of the transports in this module.
+//! arguments. The node provides one of the transports in this crate.
 //!
 //! The Raft log is the command log. A frame is an entry; in messages an entry is the frame's
 //! header. A new frame travels in one message with its append. Otherwise payloads travel

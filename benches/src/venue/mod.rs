@@ -3,7 +3,7 @@
 //! | command | question |
 //! |---|---|
 //! | [`headline`] | How fast is the exchange itself, over shared memory or between two hosts? |
-//! | [`load`] | How long do OUCH, the feed, FIX and REST take at a rate, and which is the highest? |
+//! | [`load`] | How long do OUCH, the feed, FIX and REST take at each rate, up to the highest? |
 //! | [`day`] | What does each program cost over a trading day? |
 //! | [`day::history`] | Does a venue get slower as its history grows? |
 //!

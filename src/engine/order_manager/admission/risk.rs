@@ -17,11 +17,12 @@
 //! | `DuplicateWindow` | its account entered an identical order within this time | 2A |
 //!
 //! A port's messages are counted separately for the first
-//! [`SYMBOLS_COUNTED_MAX`](crate::order_manager::symbol_messages) instruments of a second, and together for all
-//! others, so a port that uses more instruments reaches the rate sooner. The two rates are checked
-//! first, and count rejected messages too; a Replace beyond them leaves its original unchanged. The
-//! other limits are checked after the account, in the order of the table. A new limit applies to
-//! the next order; open orders stay open. If several limits apply, the tightest is decisive.
+//! [`SYMBOLS_COUNTED_MAX`](crate::order_manager::symbol_messages) instruments of a second, and
+//! together for all others, so a port that uses more instruments reaches the rate sooner. The two
+//! rates are checked first, and count rejected messages too; a Replace beyond them leaves its
+//! original unchanged. The other limits are checked after the account, in the order of the table. A
+//! new limit applies to the next order; open orders stay open. If several limits apply, the
+//! tightest is decisive.
 //!
 //! Where the table names account and firm, a limit set for a firm counts all its accounts together.
 //! Any other limit counts each account separately.
@@ -44,8 +45,8 @@
 //!   Without a limit it has no effect.
 //! - Net exposure is the worse of two cases: all open buys trade and no sales, or the reverse.
 //! - Two orders are identical if instrument, side, quantity and price are equal. The last
-//!   [`RECENT_MAX`](crate::order_manager::recent) orders of an account are compared. A Replace is never a
-//!   duplicate, because its original is gone.
+//!   [`RECENT_MAX`](crate::order_manager::recent) orders of an account are compared. A Replace is
+//!   never a duplicate, because its original is gone.
 
 use rialto_protocol::types::command::NewOrder;
 use rialto_protocol::types::{
