@@ -3,7 +3,6 @@
 //!
 //! It runs twice: the outer process makes a private network by `lab.sh`, and the inner one is the
 //! first process of a PID namespace there, so that everything ends with it.
-#![expect(clippy::print_stdout, reason = "the report is this program's output")]
 
 mod alerts;
 mod clients;
