@@ -19,7 +19,18 @@ from urllib.parse import quote
 from ccxt.base import errors
 from ccxt.base.decimal_to_precision import ROUND, TICK_SIZE
 from ccxt.base.exchange import Exchange
-from ccxt.base.types import Market, MarketInterface, Num
+from ccxt.base.types import (
+    Balances,
+    Market,
+    MarketInterface,
+    Num,
+    Order,
+    OrderBook,
+    Str,
+    Ticker,
+    Tickers,
+    Trade,
+)
 
 Json = dict[str, Any]
 
@@ -212,7 +223,7 @@ class Rialto(Exchange):
         refuse(params)
         return self.ask("time")["time"]
 
-    def fetch_markets(self, params: Json | None = None) -> list[Json]:
+    def fetch_markets(self, params: Json | None = None) -> list[Market]:
         markets, after = [], None
         while True:
             page = self.ask("products", {"limit": PAGE, **(params or {}), "after": after})
@@ -223,18 +234,22 @@ class Rialto(Exchange):
 
     def fetch_order_book(
         self, symbol: str, limit: int | None = None, params: Json | None = None
-    ) -> Json:
+    ) -> OrderBook:
         self.load_markets()
         query = {"symbol": self.market_id(symbol), "depth": limit or 100, **(params or {})}
         book = self.ask("marketdata/orderBook/L2", query)
-        return {**self.parse_order_book(book, symbol, book["time"]), "nonce": book["lastUpdateId"]}
+        parsed = self.parse_order_book(book, symbol, book["time"])
+        parsed["nonce"] = book["lastUpdateId"]
+        return parsed
 
-    def fetch_ticker(self, symbol: str, params: Json | None = None) -> Json:
+    def fetch_ticker(self, symbol: str, params: Json | None = None) -> Ticker:
         self.load_markets()
         query = {"symbol": self.market_id(symbol), **(params or {})}
         return self.parse_ticker(self.ask("marketdata/ticker", query))
 
-    def fetch_tickers(self, symbols: list[str] | None = None, params: Json | None = None) -> Json:
+    def fetch_tickers(
+        self, symbols: list[str] | None = None, params: Json | None = None
+    ) -> Tickers:
         self.load_markets()
         refuse(params)
         return self.parse_tickers(self.ask("marketdata/tickers")["tickers"], symbols)
@@ -245,7 +260,7 @@ class Rialto(Exchange):
         since: int | None = None,
         limit: int | None = None,
         params: Json | None = None,
-    ) -> list[Json]:
+    ) -> list[Trade]:
         """The latest trades, or the first from `since` or `params["after"]` on; no busted ones."""
         limit = limit or 100
         query = self.part(symbol, since, page_size(limit), params)
@@ -278,7 +293,7 @@ class Rialto(Exchange):
 
     # The account
 
-    def fetch_balance(self, params: Json | None = None) -> Json:
+    def fetch_balance(self, params: Json | None = None) -> Balances:
         refuse(params)
         account = self.ask_signed("GET", "account")
         rows = [(row["currency"], row["amount"], row) for row in account["balances"]]
@@ -289,7 +304,7 @@ class Rialto(Exchange):
         }
         return self.safe_balance({**balances, "info": account})
 
-    def price_to_precision(self, symbol: str | None, price: object) -> str:
+    def price_to_precision(self, symbol: str | None, price: object) -> Str:
         """Rounds to the tick that holds at this price."""
         steps = self.market(symbol)["info"]["tickTable"]
         ticks = [step["tickSize"] for step in steps if Decimal(step["from"]) <= Decimal(str(price))]
@@ -305,7 +320,7 @@ class Rialto(Exchange):
         amount: float,
         price: Num = None,
         params: Json | None = None,
-    ) -> Json:
+    ) -> Order:
         """`params` may have clientOrderId, timeInForce (DAY, IOC, FOK, GTC, GTD or PO), expireDate,
         triggerPrice, postOnly, hidden, displayQuantity and auction (OPENING, CLOSING, REOPENING)."""
         self.load_markets()
@@ -346,11 +361,11 @@ class Rialto(Exchange):
         amount: Num = None,
         price: Num = None,
         params: Json | None = None,
-    ) -> Json:
+    ) -> Order:
         """Returns the replacement, which has a new id. Terms that are not given stay."""
         self.load_markets()
         path, terms = order_path(id, params)
-        old = self.parse_order(self.ask_signed("GET", path))
+        old: Json = {**self.parse_order(self.ask_signed("GET", path))}
         asked = {"symbol": self.market(symbol)["symbol"], "type": type, "side": side}
         for name, value in asked.items():
             if value is not None and value.lower() != old[name].lower():
@@ -364,14 +379,14 @@ class Rialto(Exchange):
 
     def cancel_order(
         self, id: str | None, symbol: str | None = None, params: Json | None = None
-    ) -> Json:
+    ) -> Order:
         """A cancel lowers risk, so other params than clientOrderId do not make it fail."""
         self.load_markets()
         return self.parse_order(self.ask_signed("DELETE", order_path(id, params)[0]))
 
     def cancel_all_orders(
         self, symbol: str | None = None, params: Json | None = None
-    ) -> list[Json]:
+    ) -> list[Order]:
         """Returns id and status of each order: `canceled`, or `open` if it cannot be canceled."""
         ids = self.ask_signed("DELETE", "orders", self.part(symbol, None, None, params))
         return [
@@ -382,7 +397,7 @@ class Rialto(Exchange):
 
     def fetch_order(
         self, id: str | None, symbol: str | None = None, params: Json | None = None
-    ) -> Json:
+    ) -> Order:
         path, rest = order_path(id, params)
         refuse(rest.keys() - {"clientOrderId"})
         self.load_markets()
@@ -394,7 +409,7 @@ class Rialto(Exchange):
         since: int | None = None,
         limit: int | None = None,
         params: Json | None = None,
-    ) -> list[Json]:
+    ) -> list[Order]:
         """Oldest first; without `limit` all of them."""
         query = self.part(symbol, since, PAGE if since is None else page_size(limit), params)
         rows = self.pages("orders", query, rows="orders", cursor="next", sent_as="after")
@@ -406,7 +421,7 @@ class Rialto(Exchange):
         since: int | None = None,
         limit: int | None = None,
         params: Json | None = None,
-    ) -> list[Json]:
+    ) -> list[Order]:
         return self.fetch_orders(symbol, since, limit, {"open": "true", **(params or {})})
 
     def fetch_my_trades(
@@ -415,7 +430,7 @@ class Rialto(Exchange):
         since: int | None = None,
         limit: int | None = None,
         params: Json | None = None,
-    ) -> list[Json]:
+    ) -> list[Trade]:
         """Oldest first, without busted ones; without `limit` all of them."""
         query = self.part(symbol, since, PAGE if since is None else page_size(limit), params)
         rows = self.pages("execution", query, "executions", cursor="nextCursor", sent_as="cursor")
@@ -440,11 +455,11 @@ class Rialto(Exchange):
 
     def set_markets(self, markets: Any, currencies: Any = None) -> Json:
         markets = super().set_markets(markets, currencies)
-        by_id = {market["info"]["instrumentId"]: market for market in markets.values()}
+        by_id = {market["info"]["instrumentId"]: market for market in markets.values() if market}
         self.options.setdefault("instruments", {}).update(by_id)
         return markets
 
-    def parse_market(self, market: Json) -> Json:
+    def parse_market(self, market: Json) -> Market:
         base, quote = market["symbol"], market["settlementCurrency"]
         lot, tick = float(market["lotSize"]), float(market["tickSize"])
         return self.safe_market_structure(
@@ -464,7 +479,7 @@ class Rialto(Exchange):
             }
         )
 
-    def parse_ticker(self, ticker: Json, market: Market = None) -> Json:
+    def parse_ticker(self, ticker: Json, market: Market = None) -> Ticker:
         bid, bid_volume = ticker["bid"] or (None, None)
         ask, ask_volume = ticker["ask"] or (None, None)
         return self.safe_ticker(
@@ -486,7 +501,7 @@ class Rialto(Exchange):
             }
         )
 
-    def parse_trade(self, trade: Json, market: Market = None) -> Json:
+    def parse_trade(self, trade: Json, market: Market = None) -> Trade:
         market = self.market_of(trade)
         side, liquidity = trade["side"], trade.get("liquidity")
         fee = {"cost": trade["fee"], "currency": trade["feeCurrency"]} if "fee" in trade else None
@@ -505,7 +520,7 @@ class Rialto(Exchange):
         }
         return self.safe_trade(fields, market)
 
-    def parse_order(self, order: Json, market: Market = None) -> Json:
+    def parse_order(self, order: Json, market: Market = None) -> Order:
         market = self.market_of(order)
         fields = {
             "id": order["orderId"],
