@@ -157,6 +157,12 @@ impl<D: Device> ClientHost<D> {
         sockets.get::<Socket<'_>>(*handle).may_send()
     }
 
+    /// Whether more bytes can be read: the server has not closed it, or some are still unread.
+    pub fn may_receive(&self, connection: ClientConnection) -> bool {
+        let Connection { sockets, handle, .. } = &self.connections[connection.0];
+        sockets.get::<Socket<'_>>(*handle).may_recv()
+    }
+
     /// Receives frames, runs timers, and sends what is due.
     pub fn poll(&mut self, now: Nanos) {
         self.now = now;

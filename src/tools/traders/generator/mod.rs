@@ -208,6 +208,11 @@ impl<N: Network, F: Flow> Generator<N, F> {
                 Err(_) if !self.sessions[session].is_logged_in() => return Ok(()),
                 received => received?,
             };
+            // A read of a DPDK port does not report the close.
+            if !self.sessions[session].is_open(&self.network) {
+                self.disconnect(session);
+                return Ok(());
+            }
         }
         Err(Error::Silent(self.silence_max))
     }

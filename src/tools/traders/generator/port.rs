@@ -82,7 +82,7 @@ impl Network for Port {
 
     #[inline]
     fn is_open(&self, connection: usize) -> bool {
-        self.host.is_open(self.connections[connection])
+        self.host.may_receive(self.connections[connection])
     }
 
     #[inline]

@@ -153,6 +153,11 @@ impl<F: Flow> Session<F> {
         self.connection.is_some() && !self.is_full && self.flow.in_flight() < window
     }
 
+    /// Whether it has a connection, which the exchange has not closed.
+    pub(super) fn is_open(&self, network: &impl Network) -> bool {
+        self.connection.is_some_and(|connection| network.is_open(connection))
+    }
+
     /// Fails if the connection is lost, or has been silent for too long.
     pub(super) fn check(
         &self,
@@ -160,7 +165,7 @@ impl<F: Flow> Session<F> {
         now: Nanos,
         silence_max: Duration,
     ) -> Result<(), Error> {
-        if !self.connection.is_some_and(|connection| network.is_open(connection)) {
+        if !self.is_open(network) {
             return Err(ClientError::Closed.into());
         }
         if now.since(self.heard_at) > nanos(silence_max) {
