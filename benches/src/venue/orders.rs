@@ -191,8 +191,9 @@ impl Orders {
         let mut options = channel(place);
         if self.random.bool() {
             let unique = u64::from(self.session) << 32 | u64::from(number);
-            let mut id = *b"order-0000000000";
-            for (at, digit) in id[6..].iter_mut().rev().enumerate() {
+            // Four digits for the session, and eight for the number.
+            let mut id = *b"ord-000000000000";
+            for (at, digit) in id[4..].iter_mut().rev().enumerate() {
                 *digit = b"0123456789abcdef"[(unique >> (4 * at) & 0xF) as usize];
             }
             options.client_order_id =
