@@ -31,6 +31,7 @@ pub use broker::{Args as BrokerArgs, BrokerError, run as run_broker};
 pub use clients::{Args as ClientsArgs, run as run_clients};
 pub use diff::{Args as DiffArgs, DiffError, Difference, run as run_diff};
 pub use error::DemoError;
+#[cfg(feature = "dpdk")]
 use rialto_console::eprintln;
 use rialto_local::demo_market::DemoMarket;
 
