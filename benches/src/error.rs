@@ -53,7 +53,7 @@ pub(crate) enum BenchError {
         source: io::Error,
     },
     /// A core is not available to this process.
-    #[error("core {core} is not available to this process; choose other cores with --cores")]
+    #[error("core {core} is not available to this process; choose another, as --help shows")]
     Core {
         /// The number of the core.
         core: usize,
