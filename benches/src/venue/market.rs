@@ -67,7 +67,8 @@ pub(super) fn text(open_orders: u32, ouch: OuchPorts) -> Result<String, fmt::Err
         let open_orders_max = open_orders * sessions;
         writeln!(text, "[[firm]]\ncode = '{}'\nopen_orders_max = {open_orders_max}", code(firm))?;
         let owner = if firm < ouch.of_api_firm { REST_FIRM } else { firm };
-        let (code, first) = (code(owner), account(firm, 0));
+        let code = code(owner);
+        let first = account(firm, 0);
         let ports = if firm < OUCH_FIRMS {
             (firm..ouch.count).step_by(OUCH_FIRMS as usize).map(ouch_port).collect()
         } else {

@@ -27,7 +27,7 @@ use crate::harness::distribution::Distribution;
 /// The longest that a login may ask for. The sessions are not read between two passes.
 const SILENCE_MAX: Duration = Duration::from_millis(99_999);
 
-/// What the brokers must know of a venue.
+/// The addresses and secrets with which the brokers reach a venue.
 #[derive(Debug, Serialize, Deserialize)]
 pub(super) struct Access {
     pub(super) order_entry: SocketAddrV4,
@@ -66,7 +66,7 @@ struct Pending {
     turn: Option<Turn>,
 }
 
-/// What the brokers have sent, and how long the answers took. All times count from when an order or
+/// The counts and latencies of the brokers' requests. All times count from when an order or
 /// a replace was due.
 #[derive(Default)]
 pub(super) struct Times {

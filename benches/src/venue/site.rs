@@ -59,7 +59,8 @@ pub(super) fn plan(
         plan = plan.only(&[Program::Api, Program::Fix, Program::Metrics]).settings(&kept);
     }
     if options.large {
-        let (copies, firm) = (copies(folder)?, code(REST_FIRM));
+        let copies = copies(folder)?;
+        let firm = code(REST_FIRM);
         plan = plan.settings(&format!(
             "archive = {{ keep_days = {KEPT_DAYS}, copies = {copies:?} }}\n\
              reporter.firms = ['{firm}']\nretention.disk_percent = 0"

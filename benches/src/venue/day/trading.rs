@@ -55,7 +55,7 @@ struct Progress {
     is_over: AtomicBool,
 }
 
-/// What the brokers have sent, and how long it took.
+/// The counts and times of the brokers' requests.
 pub(super) struct Traded {
     pub(super) orders: u64,
     pub(super) cancels: u64,
@@ -145,7 +145,9 @@ fn with_share(
     progress: &Progress,
     mut trade: impl FnMut() -> Result<u64, Failure>,
 ) -> Result<Distribution, Failure> {
-    let (mut times, mut count, mut last) = (Distribution::default(), 0, Instant::now());
+    let mut times = Distribution::default();
+    let mut count = 0;
+    let mut last = Instant::now();
     while !progress.is_over.load(Relaxed) {
         if count * share > progress.orders.load(Relaxed) && last.elapsed().as_secs() == 0 {
             thread::sleep(Duration::from_millis(5));

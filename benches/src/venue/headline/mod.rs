@@ -46,7 +46,7 @@ const NODE_ADDRESS: &str = "10.9.5.1/24";
 
 /// The connections and the ports that a node has room for by default.
 const DEFAULT_CONNECTIONS: u32 = 1_024;
-/// Those of the echoes, the operators and the gateways.
+/// The connections that are kept free for the echoes, the operators and the gateways.
 const OTHER_CONNECTIONS_MAX: u32 = 128;
 
 /// The bytes that an order and its cancel take in the two logs, with a margin.

@@ -441,12 +441,15 @@ fn account(node: u32, period: &Period) -> Result<(Value, [u64; 2]), Failure> {
         |times: &mut ThreadTimes| times.update(node, order_thread).ok_or("the node has ended");
     let mut times = ThreadTimes::default();
     update(&mut times)?;
-    let (before, cpu_before, start) = (times.clone(), cpu(), Instant::now());
+    let before = times.clone();
+    let cpu_before = cpu();
+    let start = Instant::now();
     while period.goes_on() {
         thread::sleep(period.end.saturating_duration_since(Instant::now()).min(POLL_INTERVAL));
         update(&mut times)?;
     }
-    let (all, running) = (cpu().saturating_sub(cpu_before), times.running.since(before.running).0);
+    let all = cpu().saturating_sub(cpu_before);
+    let running = times.running.since(before.running).0;
     let length = float(nanos_since(start));
     let percent = |nanos| hundredths(100.0 * float(nanos) / length);
     let json = json!({

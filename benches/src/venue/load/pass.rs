@@ -39,7 +39,7 @@ pub(super) struct Pass<'a, N> {
     seen: Vec<(u64, Nanos)>,
 }
 
-/// What a pass has measured.
+/// The counts and latencies of a pass.
 pub(super) struct Passed {
     /// The requests that were sent in the measured time.
     pub(super) requests: u64,
@@ -49,7 +49,8 @@ pub(super) struct Passed {
 
 /// A time on the generator's clock.
 fn steady(time: Instant) -> Nanos {
-    let (now, instant) = (steady_time(), Instant::now());
+    let now = steady_time();
+    let instant = Instant::now();
     now.after(nanos(time - instant)).since(nanos(instant - time))
 }
 

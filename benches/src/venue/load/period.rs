@@ -43,7 +43,8 @@ pub(super) struct Period {
 
 impl Period {
     pub(super) fn new(load: HeldLoad, warm_up: Duration, length: Duration) -> Self {
-        let (start, stopped) = (Instant::now(), OnceLock::new());
+        let start = Instant::now();
+        let stopped = OnceLock::new();
         Self {
             load,
             has_singles: false,

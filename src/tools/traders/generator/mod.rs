@@ -31,9 +31,9 @@ use self::session::Session;
 pub use self::session::{Outbox, StreamPosition};
 pub use self::sockets::Sockets;
 
-/// What one broker sends, and what it makes of the answers.
+/// One broker's behaviour: it writes requests, and handles their answers.
 pub trait Flow {
-    /// What the flows of a generator record together.
+    /// The statistics that all flows of a generator share.
     type Tally;
 
     /// Writes its next request.
@@ -68,7 +68,7 @@ pub struct Heard<'a> {
     pub at: Nanos,
 }
 
-/// What a generator does while nothing is due.
+/// The way in which a generator waits while no request is due.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Idle {
     Spin,

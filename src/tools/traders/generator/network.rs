@@ -1,4 +1,4 @@
-//! What the generator needs of a network stack.
+//! The generator's interface to a network stack.
 
 use std::io;
 use std::time::Duration;

@@ -12,7 +12,7 @@ use serde::{Deserialize, Serialize};
 pub enum Pace {
     /// This many requests in this many seconds, at even intervals, from the sessions in turns.
     Even { requests: u64, seconds: u64 },
-    /// This rate, in at most so many bursts a second. The sessions take turns with the bursts.
+    /// `rate` requests a second in at most `per_second` bursts, which the sessions send in turns.
     Bursts { rate: u64, per_second: u64 },
     /// Single requests of random sessions at random times, as many independent brokers send them.
     /// They are the same for each load of a rate.
