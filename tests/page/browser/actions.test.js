@@ -48,6 +48,8 @@ test('the dialog follows a fill, and refuses a quantity that has traded already'
 test('the focus follows a changed order, and leaves the list when that has ended', () =>
   play(async (page, exchange) => {
     for (const price of ['24.10', '24.20', '24.30']) exchange.enter({ quantity: '100', price });
+    // Until the last order is listed, the first row shows one order after another.
+    await sees(page, '#lists', 'Open orders 3');
     await change(page, 'buy 100 ACME at 24.10', { price: '24.40' });
     await page.locator('[aria-label="Change buy 100 ACME at 24.40"]:focus').waitFor();
     exchange.enter({ quantity: '100', price: '24.00' });
