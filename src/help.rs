@@ -26,12 +26,14 @@ const GROUPS: [(&str, &[&str]); 6] = [
 
 /// Makes the help of `rialto` list its commands in groups, for which clap has no setting.
 pub(crate) fn grouped(rialto: Command) -> Command {
-    let (header, literal) = (rialto.get_styles().get_header(), rialto.get_styles().get_literal());
+    let header = rialto.get_styles().get_header();
+    let literal = rialto.get_styles().get_literal();
     let mut text = String::new();
     for (users, names) in GROUPS {
         let _infallible = writeln!(text, "\n{header}{users}:{header:#}");
         for command in names.iter().filter_map(|name| rialto.find_subcommand(name)) {
-            let (name, about) = (command.get_name(), command.get_about().unwrap_or_default());
+            let name = command.get_name();
+            let about = command.get_about().unwrap_or_default();
             let _infallible = writeln!(text, "  {literal}{name:10}{literal:#}  {about}");
         }
     }

@@ -52,8 +52,10 @@ pub(crate) fn run(args: &Args) -> Result<(), BenchError> {
     let Args { options, only, .. } = args;
     let scratch = scratch(rialto_local::scratch::temp_dir_on_disk(), "all")?;
     let host = Host::probe(&[0])?;
-    let (mut json, mut seconds) = (Map::new(), Map::new());
-    let (mut text, mut failed) = (Vec::new(), Vec::new());
+    let mut json = Map::new();
+    let mut seconds = Map::new();
+    let mut text = Vec::new();
+    let mut failed = Vec::new();
     let is_wanted = |bench: &&str| only.is_empty() || only.iter().any(|name| name == bench);
     for bench in BENCHES.into_iter().filter(is_wanted) {
         text.push(format!("\n== {bench}\n"));

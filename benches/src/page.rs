@@ -45,7 +45,8 @@ const NOT_MEASURED: &str = "not measured";
 /// Writes the figures into the page.
 pub(crate) fn run(args: &Args) -> Result<(), BenchError> {
     let read = |path: &Path| fs::read_to_string(path).map_err(BenchError::file(path));
-    let (text, page) = (read(&args.result)?, read(&args.page)?);
+    let text = read(&args.result)?;
+    let page = read(&args.page)?;
     let result: Value = serde_json::from_str(&text)
         .map_err(|source| BenchError::NoResult { path: args.result.clone(), source })?;
     let result = if let Some(run) = &args.run { json!({ run: result }) } else { result };
@@ -63,7 +64,8 @@ pub(crate) fn run(args: &Args) -> Result<(), BenchError> {
 
 /// The page with the figures of a result, and how many these are.
 fn filled(page: &str, result: &Value) -> Result<(String, usize), BenchError> {
-    let (mut lines, mut count) = (Vec::new(), 0);
+    let mut lines = Vec::new();
+    let mut count = 0;
     let mut headings = Vec::new();
     for line in page.split('\n') {
         let mut cells: Vec<_> = line.split('|').map(str::to_owned).collect();

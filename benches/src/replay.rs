@@ -69,7 +69,8 @@ pub(crate) fn run(args: &Args) -> Result<Outcome, BenchError> {
     };
     let messages = args.options.at_most(args.messages, 200_000);
     let short = make("short.itch", SYMBOLS, messages)?;
-    let (mut reads, mut rounds) = (Vec::new(), Vec::new());
+    let mut reads = Vec::new();
+    let mut rounds = Vec::new();
     for _ in 0..args.options.at_most(args.rounds, 1) {
         let start = Instant::now();
         let count = count_messages(std::slice::from_ref(&short))?;
@@ -159,7 +160,8 @@ fn lockstep(
 
 /// Builds the books, and fails if a message contradicts them.
 fn hear() -> ! {
-    let (mut venue, mut books) = (Venue::connect().expect("a replay"), BookBuilder::new());
+    let mut venue = Venue::connect().expect("a replay");
+    let mut books = BookBuilder::new();
     while let Some(update) = venue.receive().expect("a replay") {
         if let Update::Feed(message) = update {
             books.apply(message);
@@ -205,15 +207,20 @@ fn write_day(path: &Path, symbols: u16, messages: u64, gap_ns: u64) -> io::Resul
     let below = |random: &mut Rng, end| u32::try_from(random.index(end)).expect("a small number");
     for (id, first) in (1..=messages).zip(0..) {
         let at = if first < sides.len() { first } else { random.index(sides.len()) };
-        let (orders, is_buy) = (&mut sides[at], at.is_multiple_of(2));
+        let orders = &mut sides[at];
+        let is_buy = at.is_multiple_of(2);
         let locate = u16::try_from(at / 2 + 1).expect("a symbol's number");
-        let (symbol, middle) = (format!("S{locate:<7}"), (2_000 + u32::from(locate)) * CENT);
+        let symbol = format!("S{locate:<7}");
+        let middle = (2_000 + u32::from(locate)) * CENT;
         let price = |away: u32| if is_buy { middle - away * CENT } else { middle + away * CENT };
         let mut put =
             |kind: u8, fields: &[&[u8]]| write_message(&mut out, kind, locate, id * gap_ns, fields);
-        let (away, shares) = (1 + below(&mut random, DEPTH), 100 * (1 + below(&mut random, 5)));
-        let (new_shares, new_price) = (shares.to_be_bytes(), price(away).to_be_bytes());
-        let (choice, is_full) = (random.index(100), orders.len() >= RESTING);
+        let away = 1 + below(&mut random, DEPTH);
+        let shares = 100 * (1 + below(&mut random, 5));
+        let new_shares = shares.to_be_bytes();
+        let new_price = price(away).to_be_bytes();
+        let choice = random.index(100);
+        let is_full = orders.len() >= RESTING;
         if orders.is_empty() || choice >= 14 && !is_full {
             let side = if is_buy { b"B" } else { b"S" };
             put(b'A', &[&id.to_be_bytes(), side, &new_shares, symbol.as_bytes(), &new_price])?;

@@ -8,8 +8,10 @@ use rialto_protocol::types::{Date, DateError, Nanos};
 /// Nanoseconds since midnight as a time of day.
 #[must_use]
 pub fn show_time(timestamp: u64) -> String {
-    let (seconds, nanos) = (timestamp / 1_000_000_000, timestamp % 1_000_000_000);
-    let (hours, minutes) = (seconds / 3_600, seconds / 60 % 60);
+    let seconds = timestamp / 1_000_000_000;
+    let nanos = timestamp % 1_000_000_000;
+    let hours = seconds / 3_600;
+    let minutes = seconds / 60 % 60;
     format!("{hours:02}:{minutes:02}:{:02}.{nanos:09}", seconds % 60)
 }
 

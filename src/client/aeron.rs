@@ -118,7 +118,8 @@ impl AeronFeed {
     /// # Errors
     /// [`AeronError::Stopped`].
     pub fn receive(&mut self, timeout: Duration) -> Result<Option<&[u8]>, AeronError> {
-        let (since, mut pause) = (Instant::now(), PAUSE_MIN);
+        let since = Instant::now();
+        let mut pause = PAUSE_MIN;
         while !self.poll() {
             let work = self.step()?;
             if self.poll() {

@@ -119,7 +119,8 @@ impl FeedOrder {
             }
         }
         if packet.sequence > self.next {
-            let (first, count) = (self.next, packet.sequence - self.next);
+            let first = self.next;
+            let count = packet.sequence - self.next;
             self.counters.gaps += 1;
             self.counters.missing += count;
             self.next = packet.sequence;

@@ -23,7 +23,8 @@ pub fn time(nanos: u64) -> String {
         1_000_000..1_000_000_000 => (1_000_000, "ms"),
         _ => (1_000_000_000, "s"),
     };
-    let (whole, tenth) = (nanos / unit, nanos % unit * 10 / unit);
+    let whole = nanos / unit;
+    let tenth = nanos % unit * 10 / unit;
     if whole < 100 { format!("{whole}.{tenth} {name}") } else { format!("{} {name}", count(whole)) }
 }
 

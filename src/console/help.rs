@@ -124,7 +124,8 @@ fn fit(text: &str, columns: usize) -> String {
     let text = text.split("\\\n").enumerate();
     let text: String =
         text.map(|(at, part)| if at > 0 { part.trim_start() } else { part }).collect();
-    let (mut lines, mut wrapped) = (text.lines().peekable(), Vec::new());
+    let mut lines = text.lines().peekable();
+    let mut wrapped = Vec::new();
     while let Some(line) = lines.next() {
         wrapped.push(if width(line) <= columns || indent(line) == 0 {
             line.to_owned()

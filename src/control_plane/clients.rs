@@ -21,7 +21,8 @@ pub type Stamp = [i128; 4];
 #[must_use]
 pub fn stamp(path: &Path) -> Option<Stamp> {
     let about = fs::metadata(path).ok()?;
-    let (inode, size) = (about.ino().into(), about.size().into());
+    let inode = about.ino().into();
+    let size = about.size().into();
     Some([inode, size, about.mtime().into(), about.mtime_nsec().into()])
 }
 

@@ -53,9 +53,11 @@ impl<P: Projection> Events<P> {
     /// [`RegistryError::NoLog`], or the log cannot be read.
     pub fn poll(&mut self) -> Result<TailState, RegistryError> {
         loop {
-            let (is_new, began) = (self.open.is_none(), Instant::now());
+            let is_new = self.open.is_none();
+            let began = Instant::now();
             let (mut tail, mut events) = self.open.take().map_or_else(|| self.open(), Ok)?;
-            let (first, is_sought) = (events.beginning().end, is_new && !P::NEEDS_WHOLE_LOG);
+            let first = events.beginning().end;
+            let is_sought = is_new && !P::NEEDS_WHOLE_LOG;
             let sought = if is_sought { seek_last_day(&mut events) } else { Ok(()) };
             let read = sought.and_then(|()| self.read(&mut events));
             match (tail.state_after(&read), read) {
@@ -148,7 +150,8 @@ impl<P: Projection> Events<P> {
     /// # Errors
     /// As [`Events::poll`].
     pub fn poll_with_time(&mut self) -> Result<(TailState, Nanos), RegistryError> {
-        let (time, opening) = (self.open.as_ref().and_then(|it| it.0.log_time()), self.openings);
+        let time = self.open.as_ref().and_then(|it| it.0.log_time());
+        let opening = self.openings;
         Ok((self.poll()?, time.filter(|_| opening == self.openings).unwrap_or(Nanos::ZERO)))
     }
 }

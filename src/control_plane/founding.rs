@@ -74,7 +74,8 @@ fn write_secrets(
     text: &str,
     staff: &[String],
 ) -> Result<(), Box<dyn Error + Send + Sync>> {
-    let (control, data) = (config.control(), &venue(config).directory);
+    let control = config.control();
+    let data = &venue(config).directory;
     load_or_create_cluster_key(&control.cluster_key_file)?;
     Identity::generate()?.store(&control.directory)?;
     let founding = FoundingFiles::of(config);

@@ -117,14 +117,17 @@ impl Place {
 
     /// Checks that no exchange has its files here.
     pub fn check_empty(&self) -> io::Result<()> {
-        let (config, data) = (self.config(), self.data());
+        let config = self.config();
+        let data = self.data();
         let files = [config.clone(), config.with_file_name(HOST_FILE)];
         let folders = ["control", "logs", "commands"].map(|name| data.join(name));
         let is_used =
             |folder: &&PathBuf| fs::read_dir(folder).is_ok_and(|mut d| d.next().is_some());
         let file = files.iter().find(|file| file.symlink_metadata().is_ok());
         let Some(found) = file.or_else(|| folders.iter().find(is_used)) else { return Ok(()) };
-        let (found, file, data) = (found.display(), config.display(), data.display());
+        let found = found.display();
+        let file = config.display();
+        let data = data.display();
         // The node's file is written last.
         let text = if config.symlink_metadata().is_ok() {
             format!(
@@ -182,7 +185,8 @@ impl Place {
                  network, because the leader takes it and the other hosts give it up"
             )));
         }
-        let (node_toml, hosts_toml) = (node_toml.to_owned(), hosts_toml.map(str::to_owned));
+        let node_toml = node_toml.to_owned();
+        let hosts_toml = hosts_toml.map(str::to_owned);
         Ok(Plan { config, place: self.clone(), host, node_toml, hosts_toml })
     }
 
@@ -211,7 +215,8 @@ impl Place {
     /// The commands that start the host and let other commands find it, one a line.
     #[must_use]
     pub fn next_commands(&self) -> String {
-        let (rialto, path) = (typed_name(), self.config());
+        let rialto = typed_name();
+        let path = self.config();
         let has_card = Config::load(&path).is_ok_and(|config| {
             let of_cluster = config.replication().port.as_ref().map(|port| port.dpdk.port());
             let mut ports = config.network().ports().chain(&of_cluster);
@@ -251,7 +256,8 @@ pub fn typed_name() -> String {
 impl Plan {
     /// Replaces the settings of a host that is set up already.
     pub fn replace(self) -> io::Result<Config> {
-        let (file, hosts) = (self.place.config(), self.config.control().hosts_file());
+        let file = self.place.config();
+        let hosts = self.config.control().hosts_file();
         let host = (file.with_file_name(HOST_FILE), self.host.text());
         for (path, text) in [host, (file, self.node_toml)] {
             replace(&path, 0o640, text.as_bytes()).map_err(named(&path))?;
@@ -269,7 +275,8 @@ impl Plan {
         more: impl FnOnce(&Config) -> io::Result<()>,
     ) -> io::Result<Config> {
         let mut undo = Undo::default();
-        let (settings, data) = (self.place.config().with_file_name(""), self.place.data());
+        let settings = self.place.config().with_file_name("");
+        let data = self.place.data();
         // First, because both may be one directory.
         undo.make(&data, 0o750)?;
         undo.make(&settings, 0o755)?;

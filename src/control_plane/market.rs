@@ -29,7 +29,8 @@ type Start = fn(&Reader) -> Result<Option<Position>, StoreError>;
 
 fn read_since(config: &Config, start: Start) -> Result<(Defined, Registry), StoreError> {
     Reader::open(&config.logs().events())?.despite_retention(|events| {
-        let (start, beginning) = (start(events)?, events.beginning());
+        let start = start(events)?;
+        let beginning = events.beginning();
         let lacks_beginning = start.is_some() || beginning.next_sequence > 1;
         let mut defined = if lacks_beginning { Defined::late() } else { Defined::default() };
         let mut rows = Registry::new(Grant::none());

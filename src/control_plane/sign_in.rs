@@ -39,7 +39,8 @@ pub fn path(key: &str, secret: &str, minutes: u16) -> String {
 /// The address of a venue's page, without a slash at its end.
 #[must_use]
 pub fn origin(venue: &Venue) -> String {
-    let (address, api) = (venue.public(Endpoint::Api), &venue.api);
+    let address = venue.public(Endpoint::Api);
+    let api = &venue.api;
     let host = api.names.first().cloned().unwrap_or_else(|| address.ip().to_string());
     format!("{}://{host}:{}", if api.tls.is_some() { "https" } else { "http" }, address.port())
 }
@@ -65,7 +66,8 @@ impl Token {
         let (issued, rest) = bytes.split_first_chunk()?;
         let (minutes, rest) = rest.split_first_chunk()?;
         let (&signature, key) = rest.split_first_chunk()?;
-        let (issued, minutes) = (Nanos(u64::from_be_bytes(*issued)), u16::from_be_bytes(*minutes));
+        let issued = Nanos(u64::from_be_bytes(*issued));
+        let minutes = u16::from_be_bytes(*minutes);
         // The clock of the host that made it may be a little ahead.
         let is_current = issued.since(now).second() < 60
             && now.since(issued).second() < 60 * u64::from(minutes.min(MINUTES_MAX));

@@ -254,7 +254,8 @@ pub(super) fn many_connections_do_not_mix(world: &mut impl World) {
 pub(super) fn a_peer_that_does_not_read_fills_the_queue_without_loss(world: &mut impl World) {
     let (client, id) = connected(world);
     let source = pattern(251 + CHUNK);
-    let (mut sent, mut refused) = (0, 0);
+    let mut sent = 0;
+    let mut refused = 0;
     while refused < 300 {
         let chunk = &source[sent % 251..][..CHUNK];
         if world.server().send(id, chunk) {
@@ -284,7 +285,8 @@ pub(super) fn a_peer_that_does_not_read_fills_the_queue_without_loss(world: &mut
 pub(super) fn a_user_that_does_not_read_stops_the_peer_without_loss(world: &mut impl World) {
     let (client, id) = connected(world);
     let source = pattern(251 + CHUNK);
-    let (mut sent, mut refused) = (0, 0);
+    let mut sent = 0;
+    let mut refused = 0;
     while refused < 300 {
         let chunk = &source[sent % 251..][..CHUNK];
         let taken = world.client_send(client, chunk);
@@ -318,7 +320,8 @@ pub(super) fn a_message_is_always_contiguous(world: &mut impl World) {
     const MESSAGES: usize = 200;
     let (client, id) = connected(world);
     let all = pattern(MESSAGE * MESSAGES);
-    let (mut sent, mut received) = (0, 0);
+    let mut sent = 0;
+    let mut received = 0;
     until(world, |world| {
         let ahead = all.len().min(received + 3 * MESSAGE + 77);
         sent += world.client_send(client, &all[sent..ahead.max(sent)]);

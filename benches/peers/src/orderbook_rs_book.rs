@@ -25,7 +25,8 @@ impl Matcher for OrderBookRs {
             return;
         }
         let side = if side == BookSide::Bids { Side::Buy } else { Side::Sell };
-        let (id, quantity) = (Id::Sequential(number.into()), quantity.into());
+        let id = Id::Sequential(number.into());
+        let quantity = quantity.into();
         let entered = self.0.add_limit_order_with_result(
             id,
             price.into(),

@@ -19,7 +19,8 @@ const PAUSE: Duration = Duration::from_millis(5);
 pub(super) fn fill_book(site: &ApiVenue, symbol: &str) -> Result<(), Error> {
     let mut session = site.log_in()?;
     for cents in 1..=20 {
-        let (low, high) = (format!("24.{}", 100 - cents), format!("25.{cents:02}"));
+        let low = format!("24.{}", 100 - cents);
+        let high = format!("25.{cents:02}");
         enter(&mut session, site.next_number(), order(Side::Buy, 1, symbol, &low))?;
         enter(&mut session, site.next_number(), order(Side::Sell, 1, symbol, &high))?;
     }

@@ -36,7 +36,8 @@ pub(super) fn enter(site: &ApiVenue, rate: u32, seconds: u32) -> Result<Orders, 
     };
     let send = || {
         let mut stream = connect(site.caller.address)?;
-        let (mut times, mut refused) = (Vec::new(), 0);
+        let mut times = Vec::new();
+        let mut refused = 0;
         loop {
             let Some((due, request)) = take_next() else { return Ok((times, refused)) };
             thread::sleep(duration(due.since(steady_time())));

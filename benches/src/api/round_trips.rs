@@ -32,7 +32,9 @@ pub(super) fn measure(site: &ApiVenue, duration: Duration) -> Result<RoundTrips,
     let mut broker = site.log_in()?;
     let stream = connect(site.caller.address)?;
     let get_time = format!("GET /v1/time HTTP/1.1\r\nHost: {}\r\n\r\n", site.caller.address);
-    let (mut rest, mut ouch, mut time) = (Vec::new(), Vec::new(), Vec::new());
+    let mut rest = Vec::new();
+    let mut ouch = Vec::new();
+    let mut time = Vec::new();
     let end = Instant::now() + duration;
     while Instant::now() < end {
         let timestamp = now();

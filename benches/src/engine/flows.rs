@@ -31,7 +31,9 @@ pub(super) fn measure(
     rounds: u32,
 ) -> Result<FlowTimes, BenchError> {
     eprintln!("bench: {name}");
-    let (commands, crowd, mut fast) = (flow.commands() as u64, flow.crowd(), 0);
+    let commands = flow.commands() as u64;
+    let crowd = flow.crowd();
+    let mut fast = 0;
     let mut time = |batch| {
         let log = Log::of_flow(flow, crowd, batch);
         if log.trade_hash() != flow.trade_hash() {
@@ -40,7 +42,8 @@ pub(super) fn measure(
         let round = |_| {
             let mut appender = Appender::new();
             let mut engine = log.engine(&mut appender);
-            let (before, start) = (engine.fast_path_commands(), thread_cpu_time());
+            let before = engine.fast_path_commands();
+            let start = thread_cpu_time();
             apply(&mut engine, &log.timed, &mut appender);
             fast = engine.fast_path_commands() - before;
             thread_cpu_time().since(start).0
@@ -48,7 +51,9 @@ pub(super) fn measure(
         Ok(Figure::lower(each(&(0..rounds).map(round).collect::<Vec<_>>(), commands)))
     };
     let times = [time(FRAME_COMMANDS_MAX)?, time(1)?];
-    let (instruments, accounts, hash) = (flow.instruments(), crowd.accounts, flow.trade_hash());
+    let instruments = flow.instruments();
+    let accounts = crowd.accounts;
+    let hash = flow.trade_hash();
     Ok(FlowTimes { name, commands, instruments, accounts, hash, fast, times })
 }
 

@@ -114,7 +114,8 @@ pub(crate) fn run(args: &Args) -> Result<Outcome, BenchError> {
     drop(events);
     eprintln!("bench: snapshot and lost messages");
     let divisor = shorten as usize;
-    let (resting, commands) = ((RESTING / divisor).max(1), COMMANDS_AFTER / divisor);
+    let resting = (RESTING / divisor).max(1);
+    let commands = COMMANDS_AFTER / divisor;
     let (events, _) = made(&memory.path().join("large"), resting, commands)?;
     let services = services::serve(&events, TERM, (REQUESTS / shorten).max(1))?;
     let figures = report.figures(&services);
@@ -149,7 +150,8 @@ fn timed(follower: &mut Follower, from: Position, times: &mut Vec<u64>) -> Resul
     while follower.events().position() < from {
         follower.follow(1)?;
     }
-    let (first, begin) = (follower.view().sequence(), thread_cpu_time());
+    let first = follower.view().sequence();
+    let begin = thread_cpu_time();
     while follower.follow(1_024)? > 0 {}
     let time = thread_cpu_time().since(begin);
     let events = follower.view().sequence() - first;
@@ -169,7 +171,8 @@ impl Report {
     fn read(&mut self, events: &Reader, from: Position) -> Result<(), BenchError> {
         let mut events = events.clone();
         events.seek(from)?;
-        let (mut count, mut numbers) = (0, 0);
+        let mut count = 0;
+        let mut numbers = 0;
         let begin = thread_cpu_time();
         while let Some(frame) = events.next_frame()? {
             for record in frame.records().map_while(Result::ok) {
@@ -187,7 +190,8 @@ impl Report {
 
     /// Reads both sides of one book after another.
     fn read_depth(&mut self, follower: &Follower, shorten: u32) {
-        let (books, reads) = (follower.view().books(), DEPTH_READS / shorten);
+        let books = follower.view().books();
+        let reads = DEPTH_READS / shorten;
         let begin = thread_cpu_time();
         for number in 0..reads {
             // Each instrument once in a hundred times, but not in numerical order.

@@ -46,7 +46,8 @@ pub(super) fn serve(events: &Reader, term: u32, count: u32) -> Result<Services, 
     thread::scope(|scope| {
         let serving = scope.spawn(|| server.run(&stop));
         let publishing = scope.spawn(|| publish(events.clone(), term));
-        let (begun, mut orders) = (Instant::now(), 0);
+        let begun = Instant::now();
+        let mut orders = 0;
         let read = read_snapshot(address, |message| orders += u64::from(message[0] == b'A'));
         let snapshot_ms = u64::try_from(begun.elapsed().as_millis()).unwrap_or(u64::MAX);
         stop.stop();

@@ -254,7 +254,9 @@ fn latency(venue: &Venue, time: Duration) -> io::Result<[Times; 3]> {
     let address = venue.public(Endpoint::OrderEntry);
     let mut direct = venue.log_in(address, "BETA01", 0)?;
     let mut relayed = venue.log_in(relay::start(address)?, "RELAY1", 0)?;
-    let (mut by_fix, mut by_ouch, mut by_relay) = (Vec::new(), Vec::new(), Vec::new());
+    let mut by_fix = Vec::new();
+    let mut by_ouch = Vec::new();
+    let mut by_relay = Vec::new();
     let end = Instant::now() + time;
     for number in 1.. {
         if Instant::now() > end {

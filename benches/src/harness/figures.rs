@@ -50,7 +50,8 @@ impl Figure {
         sorted.sort_by(f64::total_cmp);
         let last = sorted.len().saturating_sub(1);
         let at = |place: usize| rounded(sorted.get(place.min(last)).copied().unwrap_or(0.0));
-        let (low, high) = (at(sorted.len() / 4), at(last - sorted.len() / 4));
+        let low = at(sorted.len() / 4);
+        let high = at(last - sorted.len() / 4);
         Self { value: at(sorted.len() / 2), low, high, rounds: sorted.len(), better }
     }
 }

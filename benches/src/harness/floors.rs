@@ -82,7 +82,8 @@ fn copy() -> Vec<u64> {
 /// Round-trip times of `count` datagrams to another thread and back over loopback, in nanoseconds.
 pub(crate) fn round_trips(count: u32) -> Result<Vec<u64>, BenchError> {
     let [ours, theirs] = [socket()?, socket()?];
-    let (to, from) = (address(&theirs)?, address(&ours)?);
+    let to = address(&theirs)?;
+    let from = address(&ours)?;
     let stop = AtomicBool::new(false);
     thread::scope(|scope| {
         let _stop = Stop(&stop);

@@ -164,7 +164,9 @@ fn jitter(core: usize) -> Result<Jitter, BenchError> {
         if !pin(core) {
             return Err(BenchError::Core { core });
         }
-        let (mut longest, mut lost, mut gaps) = (Duration::ZERO, Duration::ZERO, 0);
+        let mut longest = Duration::ZERO;
+        let mut lost = Duration::ZERO;
+        let mut gaps = 0;
         let start = Instant::now();
         let mut seen = start;
         while seen - start < WINDOW {

@@ -12,7 +12,8 @@ use super::{TIMEOUT, nanos_since};
 
 /// Enters an order with this number. Returns the nanoseconds until its acceptance.
 pub(crate) fn enter(session: &mut SessionClient, number: u32, order: Enter) -> io::Result<u64> {
-    let (order, start) = (Enter { user_ref_num: number.into(), ..order }, Instant::now());
+    let order = Enter { user_ref_num: number.into(), ..order };
+    let start = Instant::now();
     session.enter(&order, &Options::default()).map_err(io::Error::other)?;
     await_message(session, b'A').map(|()| nanos_since(start))
 }

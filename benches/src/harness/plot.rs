@@ -58,7 +58,8 @@ impl Drawing {
         let mut drawing = Self { text, least, octaves };
         for step in 0..=drawing.octaves / STEPS_PER_OCTAVE {
             let nanos = least << step;
-            let (at, label) = (drawing.y(nanos), label(nanos));
+            let at = drawing.y(nanos);
+            let label = label(nanos);
             drawing.line(format_args!(
                 "<path d=\"M{LEFT} {at}H{RIGHT}\" stroke=\"#ddd\"/>\
                  <text x=\"{}\" y=\"{}\" text-anchor=\"end\">{label}</text>",

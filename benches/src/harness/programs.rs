@@ -85,7 +85,8 @@ pub(crate) fn said(command: &mut Command) -> Result<String, BenchError> {
         Err(error) => return Err(failed(error.to_string())),
     };
     if !output.status.success() {
-        let (status, said) = (output.status, String::from_utf8_lossy(&output.stderr));
+        let status = output.status;
+        let said = String::from_utf8_lossy(&output.stderr);
         let said = said.trim_end();
         let colon = if said.is_empty() { "" } else { ": " };
         return Err(failed(format!("{status}{colon}{said}")));

@@ -106,7 +106,8 @@ impl Market {
         let session = (PortId(port + 1), self.epochs[port as usize]);
         let terms = (100 * (1 + self.random.u32(..9)), &*symbol(instrument), price);
         let order = At(self.now).order(session, number, side, terms);
-        let (account, time_in_force) = (AccountId(account), time_in_force.byte());
+        let account = AccountId(account);
+        let time_in_force = time_in_force.byte();
         self.push(&NewOrder { account, time_in_force, ..order })?;
         self.orders += 1;
         if self.random.u32(..ORDERS_PER_CANCEL) == 0 {

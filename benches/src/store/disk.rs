@@ -55,8 +55,10 @@ fn batch(directory: &Path, commands: usize, syncs: u32) -> Result<Batch, BenchEr
     let pool = pool(commands.min(FRAME_COMMANDS_MAX));
     let mut frames = pool.iter().cycle();
     let mut raw = RawFile::make(&directory.join("raw"))?;
-    let (start, mut busy) = (Instant::now(), 0);
-    let (mut log, mut others) = (Vec::new(), Vec::new());
+    let start = Instant::now();
+    let mut busy = 0;
+    let mut log = Vec::new();
+    let mut others = Vec::new();
     while log.len() < syncs as usize && start.elapsed() < TIME_MAX {
         let before = (Instant::now(), chain.end);
         for _ in 0..commands.div_ceil(FRAME_COMMANDS_MAX) {

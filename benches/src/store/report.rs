@@ -134,7 +134,8 @@ impl Report {
         for (name, timed) in
             [("append, 64 per frame", batch64), ("append, 1 per frame", batch1), ("replay", replay)]
         {
-            let (per_second, mib) = (timed.per_second(), timed.mib_per_second());
+            let per_second = timed.per_second();
+            let mib = timed.mib_per_second();
             lines.push(format!("{name:22} {per_second:>10} commands/s {mib:>6} MiB/s"));
         }
         let Day { command_gb, event_gb, replay_s, command_mb_per_s, event_mb_per_s } = self.day();

@@ -39,7 +39,8 @@ pub(super) struct Restarts {
 pub(super) fn measure(directory: &Path, args: &Args) -> Result<Restarts, BenchError> {
     let directory = directory.join("restart");
     let snapshots = Snapshots::new(&directory.join("snapshots"));
-    let (commands, events) = (directory.join("commands"), directory.join("events"));
+    let commands = directory.join("commands");
+    let events = directory.join("events");
     let log = filled(args.shorten, FRAME_COMMANDS_MAX, SINCE / args.shorten as usize);
     let limits = log.limits();
     let open = |path: &Path, kind| Writer::open(path, Options::new(kind, MEMORY_SEGMENT_BYTES));

@@ -107,7 +107,8 @@ impl SubscribedVenue {
             plan = plan.settings(&format!("reporter.database = {database:?}"));
         }
         let mut venue = Venue::try_prepare(&plan)?;
-        let (group, requests) = (venue.feed().to_string(), format!("{}:18101", venue.ip(1)));
+        let group = venue.feed().to_string();
+        let requests = format!("{}:18101", venue.ip(1));
         venue.configure(1, &format!("feed.source = '127.0.0.1'\nrecovery.requests = '{requests}'"));
         start_node(&mut venue)?;
         let mut feed = venue.command(1, &["feed", "--group", &group, "--recover", &requests]);

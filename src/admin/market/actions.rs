@@ -144,7 +144,8 @@ pub(super) fn run(command: &Command) -> Result<(), AdminError> {
     }
     action.is_late = late.into();
     let ActionTerms { new_shares: new, old_shares: old, .. } = action.terms;
-    let (is_split, defined) = (matches!(command, Command::Split { .. }), defined.as_ref().ok());
+    let is_split = matches!(command, Command::Split { .. });
+    let defined = defined.as_ref().ok();
     let is_checked =
         |it: &&Defined| is_split || action.revokes == 0 && it.rules().has_corporate_actions();
     if let Some(defined) = defined.filter(is_checked) {
@@ -292,7 +293,8 @@ pub fn waiting_actions(config: &Config) -> Result<Vec<Waiting>, AdminError> {
 /// By date.
 pub(super) fn waiting(manager: &OrderManager) -> Vec<Waiting> {
     let described = manager.forecast().into_iter().filter_map(|(id, terms, outcome)| {
-        let (row, kind) = (manager.instruments.get(id.0.into())?, terms.kind()?);
+        let row = manager.instruments.get(id.0.into())?;
+        let kind = terms.kind()?;
         let cash = manager.currencies.get(row.currency.0.into())?;
         let text = match kind {
             ActionKind::Split => format!("split {}:{}", terms.new_shares, terms.old_shares),

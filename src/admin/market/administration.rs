@@ -133,7 +133,8 @@ impl Administration {
     /// Finds the result of a request in the event log; `Overtaken` if the log has none.
     pub fn result_of(&self, request: u64) -> Result<Outcome, AdminError> {
         let mut events = Reader::open(&self.config.logs().events())?;
-        let (mut own, mut outcome) = (PortId::NONE, None);
+        let mut own = PortId::NONE;
+        let mut outcome = None;
         events.read_rare(events.committed(), &mut |record| {
             let Ok(event) = Event::parse(record.lines) else { return };
             if let Event::PortDefined(defined) = event

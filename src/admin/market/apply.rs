@@ -201,7 +201,8 @@ fn make_plan(
     market.defines_something()?;
     market.fits(config)?;
     market.warn_of_zero_limits();
-    let (mut defined, calendar) = (read_defined(config)?, host::calendar(config)?);
+    let mut defined = read_defined(config)?;
+    let calendar = host::calendar(config)?;
     let log = Outline::of(&defined, calendar.clone());
     let base = match host::base(config, path) {
         Err(error) if error.kind() == ErrorKind::PermissionDenied => {

@@ -129,7 +129,8 @@ impl Change {
         let mut writer = Writer::new(operator::leader_admin(config)?, grant);
         writer.write(&write(self.wanted.as_ref())).map_err(io::Error::other)?;
         // The audit trail has no rows of the registry, so each change gets a signature.
-        let (mut session, mut requests) = (operator::login(config)?, Requests::by_clock());
+        let mut session = operator::login(config)?;
+        let mut requests = Requests::by_clock();
         for line in &self.lines {
             match requests.ask(&mut session, Put::signature(&process::operator(), line).lines()) {
                 Ok(_) | Err(AdminError::Refused(Some(Refusal::Version))) => {}

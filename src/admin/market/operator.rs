@@ -212,7 +212,8 @@ impl Requests {
         command: &[Line],
         see: &mut dyn FnMut(&Event<'_>),
     ) -> Result<Answer, AdminError> {
-        let (mut command, mut ahead) = (command.to_vec(), AHEAD_MIN);
+        let mut command = command.to_vec();
+        let mut ahead = AHEAD_MIN;
         if !self.exists(session, &command)? {
             return Err(AdminError::Refused(Some(Refusal::Version)));
         }

@@ -111,7 +111,8 @@ fn confirm(yes: bool) -> Result<(), AdminError> {
 /// the order flow is read.
 pub(super) fn find(events: &Path, number: u64) -> Result<Found, AdminError> {
     let mut search = TradeSearch::new(MatchNumber(number));
-    let (mut decimals, mut ports) = (BTreeMap::<Symbol, u8>::new(), BTreeMap::new());
+    let mut decimals = BTreeMap::<Symbol, u8>::new();
+    let mut ports = BTreeMap::new();
     let log = Reader::open(events)?;
     learn_near(number, log.clone(), &mut search)?;
     for order in search.orders() {
@@ -176,15 +177,18 @@ impl Found {
 
     /// Reads back from the trade, at most to the start of its date or of the log.
     fn earlier_trades(&self) -> Result<EarlierTrades, AdminError> {
-        let (mut log, mut earlier) = (self.log.clone(), EarlierTrades::default());
-        let (first, mut before) = (log.beginning().next_sequence, self.terms.match_number.0);
+        let mut log = self.log.clone();
+        let mut earlier = EarlierTrades::default();
+        let first = log.beginning().next_sequence;
+        let mut before = self.terms.match_number.0;
         log.read_rare(log.committed(), &mut |record| {
             if let Ok(event) = Event::parse(record.lines) {
                 earlier.learn(&self.terms, record.sequence, &event);
             }
         })?;
         while before > first && earlier.needs_before(before) {
-            let (from, mut trades) = (before.saturating_sub(STEP_BACK).max(first), Vec::new());
+            let from = before.saturating_sub(STEP_BACK).max(first);
+            let mut trades = Vec::new();
             log.seek_to_sequence(from)?;
             while let Some(frame) = log.next_frame()?.filter(|it| it.header.first_sequence < before)
             {
@@ -231,7 +235,9 @@ impl Found {
 
     fn side(&self, side: &TradeSide) -> String {
         let port = self.ports.get(&side.port).map_or(side.port.to_string(), PortName::text);
-        let (account, number, order) = (side.account, side.user_ref_num, side.order);
+        let account = side.account;
+        let number = side.user_ref_num;
+        let order = side.order;
         format!("account {account}, port {port}, ref {number}, order {order}")
     }
 }

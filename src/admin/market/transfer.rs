@@ -52,7 +52,8 @@ pub(super) fn transfer(args: &Args, way: Way) -> Result<(), AdminError> {
         return Ok(());
     };
     let mut session = args.operator.login(SessionId::BLANK, 0)?;
-    let (account, what) = (args.account, format!("{} {}", args.amount, command.asset));
+    let account = args.account;
+    let what = format!("{} {}", args.amount, command.asset);
     match args.operator.requests().ask(&mut session, command.lines()) {
         Ok(Answer::Done) if way == Way::In => println!("deposited {what} to account {account}"),
         Ok(Answer::Done) => println!("withdrew {what} from account {account}"),

@@ -132,7 +132,8 @@ impl<L: FrameLog, C: Control> Node<L, C> {
     }
 
     fn allows_jump(&self, now: Moment) -> bool {
-        let (limit, last) = (self.clocks.limit, self.log().chain().time);
+        let limit = self.clocks.limit;
+        let last = self.log().chain().time;
         let allows =
             |confirmed| JumpLimit { confirmed, ..limit }.allows(last, self.trusted_time(now));
         self.health.confirmations().chain([limit.confirmed]).any(allows)
@@ -172,7 +173,8 @@ impl<L: FrameLog, C: Control> Node<L, C> {
     /// Sets a leader's log time to the settled clocks of most voters, if it is far behind them.
     fn step_forward(&mut self, now: Moment) {
         sabotage!(NeverStepForward);
-        let (wall, voters) = (self.trusted_time(now), &self.settings.voters);
+        let wall = self.trusted_time(now);
+        let voters = &self.settings.voters;
         let clocks = voters.iter().filter_map(|host| self.clocks.settled.get(host));
         let agreeing = clocks.filter(|(reading, settled)| {
             now.monotonic >= *settled

@@ -108,7 +108,8 @@ impl CatchUp {
         if !is_of_use || self.from.is_some() {
             return false;
         }
-        let (missing, pacer) = (window(&offer, 0), Pacer::new(self.timeouts.timeout, now));
+        let missing = window(&offer, 0);
+        let pacer = Pacer::new(self.timeouts.timeout, now);
         self.from = Some(Source { node, offer, first: 0, missing, pacer });
         (self.attempt, self.due) = (0, now);
         true

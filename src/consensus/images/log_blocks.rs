@@ -34,7 +34,8 @@ impl LogBlock {
     /// The answer with these `bytes`, or else the request.
     #[must_use]
     pub const fn body(self, bytes: Option<&[u8]>) -> Body<'_> {
-        let (image, part) = (self.image(), self.number);
+        let image = self.image();
+        let part = self.number;
         match bytes {
             Some(bytes) => Body::Part { image, part, bytes },
             None => Body::Get { image, part, wanted: 1 },

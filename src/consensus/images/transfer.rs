@@ -21,7 +21,8 @@ impl<L: FrameLog, C: Control> Node<L, C> {
     /// Handles the leader's message that its log begins after a certain frame. A node that has this
     /// frame confirms it; a node that lacks it needs an image.
     pub(crate) fn handle_log_base(&mut self, mut message: Message) {
-        let (index, term) = (message.index, message.log_term);
+        let index = message.index;
+        let term = message.log_term;
         let leader = NodeId::from_raft(message.from).host;
         if message.term < self.term() {
             return; // An old leader learns the new term when its heartbeats are answered.

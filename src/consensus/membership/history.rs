@@ -120,7 +120,8 @@ impl<L: FrameLog, C: Control> Node<L, C> {
     }
 
     pub(crate) fn history(&self) -> History {
-        let (identity, committed) = (self.histories.identity, self.committed);
+        let identity = self.histories.identity;
+        let committed = self.committed;
         History { identity, committed, mark: self.mark(committed), refusal: None }
     }
 

@@ -213,7 +213,8 @@ impl Change {
             Self::Newcomer(node, _) => (5, node),
             Self::Found(node) => (6, node),
         };
-        let (host, incarnation) = (node.host, node.incarnation);
+        let host = node.host;
+        let incarnation = node.incarnation;
         let mut change = ChangeLine { kind, host, incarnation, ..ChangeLine::new_zeroed() };
         if let Self::Newcomer(_, Place { address, votes }) = self {
             (change.address, change.port) = (address.ip().octets(), address.port());

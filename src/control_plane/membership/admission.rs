@@ -21,7 +21,8 @@ pub(crate) fn admit(
     path: &Path,
     application: &Application,
 ) -> Result<String, Refusal> {
-    let (control, host) = (&config.control().directory, application.host);
+    let control = &config.control().directory;
+    let host = application.host;
     let verified = verify(control, application, real_time().second()).map_err(Refusal::other)?;
     if Hosts::current(config)?.address(host) != Some(verified.token.address) {
         return Err(Refusal::other(format!(

@@ -44,7 +44,8 @@ pub struct Application {
 impl Application {
     fn mac(&self, token: &Token) -> Hmac<Sha256> {
         let mut mac = Hmac::new_from_slice(&token.secret).expect("a key of any length");
-        let (maker, host) = (self.maker.to_be_bytes(), self.host.to_be_bytes());
+        let maker = self.maker.to_be_bytes();
+        let host = self.host.to_be_bytes();
         for part in [&GREETING[..], &self.exchange, &maker, &host, &self.key] {
             mac.update(part);
         }
@@ -123,7 +124,8 @@ impl JoinKey {
         let (once, sealed) = bytes.split_at_checked(32)?;
         let once = <Kem as hpke::Kem>::EncappedKey::from_bytes(once).ok()?;
         let mode = OpModeR::Psk(PskBundle::new(&token.secret, GREETING).ok()?);
-        let (key, proof) = (Kem::derive_keypair(&self.0).0, self.apply(token).proof);
+        let key = Kem::derive_keypair(&self.0).0;
+        let proof = self.apply(token).proof;
         let text = hpke::single_shot_open::<ChaCha20Poly1305, HkdfSha256, Kem>(
             &mode, &key, &once, GREETING, sealed, &proof,
         );

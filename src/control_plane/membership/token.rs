@@ -79,7 +79,8 @@ impl Token {
 
     pub(super) fn text(&self) -> String {
         let Self { exchange, maker, host, address, secret } = self;
-        let (exchange, secret) = (hex::encode(exchange), hex::encode(secret));
+        let exchange = hex::encode(exchange);
+        let secret = hex::encode(secret);
         format!("{PREFIX}:{exchange}:{maker}:{host}:{address}:{secret}\n")
     }
 }
@@ -132,7 +133,8 @@ pub fn check_place(path: &Path) -> Result<(), Error> {
 /// `host` is no other host of the venue, `to` is another file, or a file cannot be written.
 pub fn make(config: &Config, host: u32, valid_for: Duration, to: &Path) -> Result<(), Error> {
     config.venue().ok_or(Error::NoVenue)?;
-    let (control, maker) = (&config.control().directory, config.node().id);
+    let control = &config.control().directory;
+    let maker = config.node().id;
     let Some(address) = Hosts::current(config)?.address(host) else {
         return Err(failure(format!(
             "host {host} is not in the cluster: `rialto cluster add {host}@ADDRESS` adds it, and \

@@ -93,7 +93,8 @@ pub fn suspend(
     for Row { version, value } in of_account(registry, account)? {
         if value.suspended != suspended {
             // Expecting the version keeps this from undoing a revocation.
-            let (key, expect) = (ApiKey { suspended, ..value }, Expect::Version(version));
+            let key = ApiKey { suspended, ..value };
+            let expect = Expect::Version(version);
             last = writer.write(&Write::store(Table::API_KEYS, &key.id, expect, &key))?;
         }
     }

@@ -138,7 +138,8 @@ impl Contents {
 
     /// Also has the audit keys of retired cluster keys, because notes cannot be sealed again.
     fn of_file(file: &KeyFile, role: Role) -> Self {
-        let (mut contents, audit) = (Self::of_key(&file.ring(), role), of_table(Table::AUDIT));
+        let mut contents = Self::of_key(&file.ring(), role);
+        let audit = of_table(Table::AUDIT);
         if role.purposes().contains(&audit) {
             let kept = file.retired().iter();
             contents.keys.extend(kept.map(|&(id, key)| (id, [(audit.clone(), key)].into())));
@@ -273,7 +274,8 @@ impl Grant {
     ) -> Result<SessionClient, RegistryError> {
         let role = self.contents().role.ok_or(RegistryError::NotActive)?;
         let count = if role == Role::Operator { role.ports().len() } else { 1 };
-        let (deadline, first) = (Instant::now() + timeout, usize::from(random::<1>()[0]) % count);
+        let deadline = Instant::now() + timeout;
+        let first = usize::from(random::<1>()[0]) % count;
         loop {
             let mut refusal = RegistryError::Busy;
             for &port in role.ports().iter().cycle().skip(first).take(count) {

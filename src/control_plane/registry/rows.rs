@@ -102,7 +102,8 @@ impl Registry {
     }
 
     fn learn_row(&mut self, event: &RowPut) -> Option<Change> {
-        let (table, version) = (event.table(), event.version);
+        let table = event.table();
+        let version = event.version;
         if event.is_last() {
             self.newest = self.newest.max(version);
         }
@@ -117,7 +118,8 @@ impl Registry {
         self.parts.extend_from_slice(event.part());
         let data = event.is_last().then(|| std::mem::take(&mut self.parts))?;
         let (key, stored) = data.split_at_checked(event.key_bytes.into())?;
-        let (key, stored) = (String::from_utf8_lossy(key).into_owned(), stored.to_vec());
+        let key = String::from_utf8_lossy(key).into_owned();
+        let stored = stored.to_vec();
         let kind = match event.action()? {
             PutAction::Store => {
                 let before = rows.insert(key.clone(), Row { version, value: stored.clone() });

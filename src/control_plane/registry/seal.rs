@@ -43,7 +43,8 @@ pub(crate) fn open(
     let (nonce, text) = stored[KeyId::BYTES..].split_first_chunk().ok_or_else(forged)?;
     let found = grant.table_key(table, Some(id));
     let (_, secret) = found.ok_or(RegistryError::NoKey { table, key: Some(id) })?;
-    let (nonce, mut text) = (Nonce::assume_unique_for_key(*nonce), text.to_vec());
+    let nonce = Nonce::assume_unique_for_key(*nonce);
+    let mut text = text.to_vec();
     let value = cipher(&secret).open_in_place(nonce, place(table, key), &mut text);
     value.map(|value| value.to_vec()).map_err(|_| forged())
 }

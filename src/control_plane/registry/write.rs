@@ -48,7 +48,8 @@ impl Write {
     /// Stores a row whose value is these bytes.
     #[must_use]
     pub fn store_bytes(table: Table, key: &str, expect: Expect, value: &[u8]) -> Self {
-        let (key, value) = (key.to_owned(), Some(value.to_vec()));
+        let key = key.to_owned();
+        let value = Some(value.to_vec());
         Self { table, key, action: PutAction::Store, expect, value }
     }
 

@@ -67,7 +67,8 @@ impl Writer {
     /// Makes many writes without waiting for each, and returns their results in order. They are no
     /// transaction. Once the leader is lost, the rest is not sent.
     pub fn write_all(&mut self, writes: &[Write]) -> Vec<Result<u64, RegistryError>> {
-        let (mut results, mut failure) = (Vec::with_capacity(writes.len()), None);
+        let mut results = Vec::with_capacity(writes.len());
+        let mut failure = None;
         for window in writes.chunks(WINDOW) {
             let mut pending: Vec<_> =
                 window.iter().map(|write| Pending::new(write, &self.grant)).collect();
@@ -82,7 +83,8 @@ impl Writer {
 
     /// Gets every write its outcome. After an error, those without one were not sent.
     fn deliver(&mut self, pending: &mut [Pending<'_>]) -> Result<(), RegistryError> {
-        let (deadline, mut was_sent) = (Instant::now() + self.timeout, false);
+        let deadline = Instant::now() + self.timeout;
+        let mut was_sent = false;
         while pending.iter().any(Pending::is_open) {
             let error = match self.connect(deadline) {
                 Err(error) => error,
@@ -97,7 +99,8 @@ impl Writer {
             };
             if Instant::now() + PAUSE >= deadline {
                 for open in pending.iter_mut().filter(|pending| was_sent && pending.is_open()) {
-                    let (table, why) = (open.write.table, error.to_string());
+                    let table = open.write.table;
+                    let why = error.to_string();
                     open.outcome = Some(Err(RegistryError::Unknown { table, why }));
                 }
                 return Err(error);
@@ -182,7 +185,8 @@ fn answer_in(message: &[u8]) -> Option<(u64, Result<u64, Option<Refusal>>)> {
 }
 
 fn refused(write: &Write, why: Option<Refusal>) -> RegistryError {
-    let (table, key) = (write.table, write.key.clone());
+    let table = write.table;
+    let key = write.key.clone();
     match why {
         Some(Refusal::Exists) => RegistryError::Conflict { table, key },
         Some(Refusal::Capacity) => RegistryError::Full { table },

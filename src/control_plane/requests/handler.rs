@@ -120,7 +120,8 @@ impl Server {
 
     /// `None` once the node stops. A cleaner of old files may have removed the socket.
     fn listener(&self) -> Option<Arc<UnixListener>> {
-        let (mut listener, control) = (lock(&self.listener), &self.config.control().directory);
+        let mut listener = lock(&self.listener);
+        let control = &self.config.control().directory;
         if self.queue.is_closed() {
             return None;
         }

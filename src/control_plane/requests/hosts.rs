@@ -161,7 +161,9 @@ impl HostList {
     /// Spreads the list of hosts, and tells the node of hosts that were added since its start: only
     /// the leader of that moment expects them, and it may fail before they join.
     fn maintain(self: &Arc<Self>) {
-        let (mut told, mut spread_at, mut round) = (BTreeMap::new(), Instant::now(), None);
+        let mut told = BTreeMap::new();
+        let mut spread_at = Instant::now();
+        let mut round = None;
         while !self.queue.is_closed() {
             thread::sleep(CHECK_INTERVAL);
             let is_open = |round: &Receiver<()>| round.try_recv() == Err(TryRecvError::Empty);

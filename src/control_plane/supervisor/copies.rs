@@ -73,7 +73,8 @@ impl Originals {
 
     /// These files with the keys of `new` that a reload puts in force.
     pub(super) fn reloaded(&self, mut new: Self) -> Self {
-        let (mut old, mut changes) = (self.clone(), Table::new());
+        let mut old = self.clone();
+        let mut changes = Table::new();
         for (section, key) in RELOADED {
             take(&mut old.node, section, key);
             if let Some(value) = take(&mut new.node, section, key) {
@@ -103,7 +104,8 @@ impl Originals {
 
     /// Reads the files that the folder of `program` gets.
     pub(super) fn copies(&self, config: &Config, program: Program) -> io::Result<Copies> {
-        let (folder, mut node) = (folder(config, program), self.node.clone());
+        let folder = folder(config, program);
+        let mut node = self.node.clone();
         for (section, key, _) in PRIVATE.iter().filter(|(_, _, users)| !users.contains(&program)) {
             take(&mut node, section, key);
         }

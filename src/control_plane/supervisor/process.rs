@@ -162,7 +162,8 @@ fn supervise(
         failing.store(fails, Ordering::Relaxed);
         watched.publish_now(&WatchCounters { failing: fails.into(), still_s });
     };
-    let (mut counters, mut back_off) = (CompanionCounters { restarts: 0 }, BACK_OFF_MIN);
+    let mut counters = CompanionCounters { restarts: 0 };
+    let mut back_off = BACK_OFF_MIN;
     loop {
         let begun = Instant::now();
         let why = match start().and_then(|child| watch(name, child, flags, &mut tell)) {
@@ -204,8 +205,11 @@ fn watch(
     let Flags { stop, hangs_up, signs, .. } = flags;
     info!(pid = child.id(), "started the {name}");
     let begun = Instant::now();
-    let (mut check_at, mut activity) = (RECOVERED_AFTER, Activity::default());
-    let (inodes, mut hung, mut why) = (signs.inodes(), 0, None);
+    let mut check_at = RECOVERED_AFTER;
+    let mut activity = Activity::default();
+    let inodes = signs.inodes();
+    let mut hung = 0;
+    let mut why = None;
     while !stop.is_set() && why.is_none() {
         if begun.elapsed() >= check_at {
             check_at = begun.elapsed() + Duration::from_secs(1);

@@ -88,7 +88,8 @@ impl Rights {
         programs: &Path,
         is_back: &Arc<AtomicBool>,
     ) -> io::Result<Self> {
-        let (control, logs) = (config.control(), &config.logs().directory);
+        let control = config.control();
+        let logs = &config.logs().directory;
         let private = [path, &control.directory, &control.cluster_key_file, &venue.directory, logs];
         let private = private.into_iter().chain(venue.files()).map(real).collect();
         let mut rights = Self { private, ..Self::default() };

@@ -105,8 +105,8 @@ impl Starter {
     }
 
     fn copy(&self, program: Program) -> io::Result<PathBuf> {
-        let (mut files, copy) =
-            (lock(&self.files), folder(&self.config, program).join("node.toml"));
+        let mut files = lock(&self.files);
+        let copy = folder(&self.config, program).join("node.toml");
         if !files.copied.contains(&program) || !copy.exists() {
             let copies = files.originals.copies(&self.config, program)?;
             copies.stage()?;
@@ -118,7 +118,8 @@ impl Starter {
 
     /// `is_back` is set when storage answers that the companion had to start without.
     pub(super) fn start(&self, program: Program, is_back: &Arc<AtomicBool>) -> io::Result<Child> {
-        let (venue, copy) = (self.venue(), self.copy(program)?);
+        let venue = self.venue();
+        let copy = self.copy(program)?;
         let rights = Rights::of(program, &self.config, venue, &self.path, &self.programs, is_back)?;
         lock(&self.watches).extend(rights.watch.map(|watch| (program.name(), watch)));
         let mut command = child("confined");

@@ -87,7 +87,8 @@ impl ColumnWriter {
                     (*word, last) = (word.wrapping_sub(last), *word);
                 }
             }
-            let (first, rest) = (words[0], &words[1..]);
+            let first = words[0];
+            let rest = &words[1..];
             let used = rest.iter().fold(0, |all, word| all | word).to_le_bytes();
             let planes = (0..8).filter(|byte| used[*byte] != 0);
             out.write_all(&[is_delta.into(), planes.clone().map(|byte| 1_u8 << byte).sum()])?;

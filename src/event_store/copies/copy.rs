@@ -93,7 +93,8 @@ impl LogRange {
     /// segment in the range, the offset in it, and the number of bytes.
     fn pieces(&self, offset: u64, length: usize) -> impl Iterator<Item = (u64, u64, usize)> {
         let segment_bytes = self.beginning.segment_bytes;
-        let (mut at, mut left) = (offset, length);
+        let mut at = offset;
+        let mut left = length;
         std::iter::from_fn(move || {
             let within = at % segment_bytes;
             let piece = usize::try_from(segment_bytes - within).map_or(left, |rest| left.min(rest));

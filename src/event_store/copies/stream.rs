@@ -45,7 +45,8 @@ impl<R: Read> FrameStream<R> {
     /// Reads frames from `bytes`. Errors call the copy `path`.
     #[must_use]
     pub fn new(path: &Path, bytes: R) -> Self {
-        let (path, header) = (path.to_owned(), FrameHeader::new_zeroed());
+        let path = path.to_owned();
+        let header = FrameHeader::new_zeroed();
         Self {
             bytes,
             block: io::Cursor::default(),

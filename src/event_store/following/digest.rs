@@ -102,9 +102,11 @@ impl Reader {
         see: &mut dyn FnMut(LogRecord<'_>),
     ) -> Result<Option<u64>, StoreError> {
         let mut routine = Range::default();
-        let (end, mut last) = (end.min(self.committed()), None);
+        let end = end.min(self.committed());
+        let mut last = None;
         while self.next_start() < end {
-            let (start, segment_end) = (self.next_start(), self.next_segment());
+            let start = self.next_start();
+            let segment_end = self.next_segment();
             if segment_end <= end
                 && let Some((entries, next)) = self.digest(start)
             {
@@ -170,7 +172,8 @@ impl Reader {
         until: Nanos,
         mut earlier: usize,
     ) -> Result<Option<Position>, StoreError> {
-        let (mut log, mut end) = (self.clone(), self.committed());
+        let mut log = self.clone();
+        let mut end = self.committed();
         if until != Nanos::MAX {
             let later = log.first_segment_where(|first| first.time > until)?;
             end = end.min(Position(later * self.segment_bytes()));
@@ -193,7 +196,8 @@ impl Reader {
 
     /// The starts of the trading days, newest first, with their frames. Stops at damage.
     pub fn days_back(&self) -> impl Iterator<Item = (FrameHeader, DayStarted)> + use<> {
-        let (mut log, mut until) = (self.clone(), Nanos::MAX);
+        let mut log = self.clone();
+        let mut until = Nanos::MAX;
         std::iter::from_fn(move || {
             let start = log.last_day(until).ok()??;
             let frame = log.frame_containing(start).ok()?;
@@ -281,7 +285,8 @@ impl Digests {
     /// # Errors
     /// The log cannot be read.
     pub fn new(events: &Reader) -> Result<Self, StoreError> {
-        let (log, beginning) = (Reader::new(events.log.clone()), Position(0));
+        let log = Reader::new(events.log.clone());
+        let beginning = Position(0);
         let segment = log.segment_start(events.position());
         let mut earlier = log.clone();
         let mut digests = Self { log, segment, entries: Some(Vec::new()), beginning };

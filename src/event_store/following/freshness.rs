@@ -160,7 +160,8 @@ struct State {
 
 impl State {
     fn new(now: Instant) -> Self {
-        let (phase, backlog) = (Phase::Replaying, Backlog::default());
+        let phase = Phase::Replaying;
+        let backlog = Backlog::default();
         Self {
             phase,
             backlog,

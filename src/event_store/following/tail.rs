@@ -143,7 +143,8 @@ impl LogTail {
             TailState::Replaced
         } else {
             // Events first, so that none is newer than the command.
-            let (event, command) = (self.events.new_commit(), self.commands.new_commit());
+            let event = self.events.new_commit();
+            let command = self.commands.new_commit();
             let stall = self.pace.observe(now, command, event, Node::of(&self.counters));
             let is_written = self.commands.is_written() && self.events.is_written();
             let stall = if is_written { stall } else { Some(Stall::NoWriter) };

@@ -359,7 +359,8 @@ impl<'a> Walk<'a> {
 
     /// The error that says why there is no next frame.
     pub(crate) fn error(&self, error: SegmentError) -> StoreError {
-        let (path, chain) = (self.path(), &self.chain);
+        let path = self.path();
+        let chain = &self.chain;
         if matches!(error, SegmentError::Damage(_)) {
             self.log.report(chain.next_start()).send(self.log.memory.directory());
         }

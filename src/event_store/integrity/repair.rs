@@ -261,7 +261,8 @@ impl DamagedLog<'_> {
         start: Position,
         expected: &[Line],
     ) -> Result<bool, RepairError> {
-        let (log, bytes) = (self.log, size_of_val(expected) as u64);
+        let log = self.log;
+        let bytes = size_of_val(expected) as u64;
         let Some(Compared { segment, has_header }) = self.segment(log.segment_number(start))?
         else {
             return Ok(false);

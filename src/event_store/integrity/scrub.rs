@@ -55,8 +55,8 @@ impl SegmentScrub {
     /// Begins with the segment that contains `position`.
     #[must_use]
     pub fn new(directory: &Path, kind: LogKind, bytes: u64, position: Position) -> Self {
-        let (path, start) =
-            (segment_path(directory, position.0 / bytes), position.0 / bytes * bytes);
+        let path = segment_path(directory, position.0 / bytes);
+        let start = position.0 / bytes * bytes;
         let check = FrameCheck::at(kind, bytes, Position(start));
         Self { path, kind, start, bytes, check, log: None }
     }
@@ -110,7 +110,8 @@ impl SegmentScrub {
     /// # Errors
     /// An error of the operating system.
     pub fn cached(&self) -> io::Result<BufReader<Cached<File>>> {
-        let (file, offset) = (self.open()?, self.reached().0 - self.start);
+        let file = self.open()?;
+        let offset = self.reached().0 - self.start;
         Ok(BufReader::with_capacity(64 << 10, Cached { file, offset }))
     }
 
@@ -158,7 +159,8 @@ impl SegmentScrub {
         is_stopped: bool,
     ) -> io::Result<Patch> {
         let end = if is_stopped { self.end() } else { committed.min(self.end()) };
-        let (mut check, own) = (self.check.clone(), self.open().ok());
+        let mut check = self.check.clone();
+        let own = self.open().ok();
         let own_header = |start: Position| {
             let mut header = FrameHeader::new_zeroed();
             sectors::read_exact_at(own.as_ref()?, header.as_mut_bytes(), start.0 - self.start)
@@ -170,7 +172,8 @@ impl SegmentScrub {
             let read = |own| sectors::read_exact_at(own, &mut found, at.0 - self.start).is_ok();
             own.as_ref().is_some_and(read) && found == bytes
         };
-        let (mut patch, mut proven) = (Vec::new(), 0);
+        let mut patch = Vec::new();
+        let mut proven = 0;
         // The patch's length up to the last frame that is also sound in the local segment.
         let mut joined = None;
         while check.next_start() < end && patch.len() < PATCH_BYTES {
@@ -272,7 +275,8 @@ impl ScrubRecord {
 
     /// Writes the file. A failure is ignored.
     pub fn store(&self) {
-        let (text, new) = (serde_json::to_vec(self), self.path.with_added_extension("new"));
+        let text = serde_json::to_vec(self);
+        let new = self.path.with_added_extension("new");
         drop(fs::write(&new, text.unwrap_or_default()).and_then(|()| fs::rename(new, &self.path)));
     }
 

@@ -129,7 +129,8 @@ pub(crate) fn chain_before(log: &Log, number: u64) -> Result<FrameChain, StoreEr
     let segment_bytes = log.memory.segment_bytes();
     let boundary = Position(number * segment_bytes);
     let first = boundary.plus(SEGMENT_HEADER_BYTES);
-    let (mut held, mut next_held) = (None, None);
+    let mut held = None;
+    let mut next_held = None;
     let last_line = Position(boundary.0 - LINE_BYTES as u64);
     let segment = hold(log, &mut held, last_line)?;
     let next = frame_at(log, hold(log, &mut next_held, first)?, first)?;

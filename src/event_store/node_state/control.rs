@@ -234,8 +234,11 @@ impl ControlFile {
         let file = match File::options().read(true).write(true).open(&path) {
             Ok(file) => file,
             Err(error) if error.kind() == io::ErrorKind::NotFound => {
-                let (file, failed_syncs) = (None, FailedSyncs::default());
-                let (generation, state, syncs_snapshots) = (0, None, false);
+                let file = None;
+                let failed_syncs = FailedSyncs::default();
+                let generation = 0;
+                let state = None;
+                let syncs_snapshots = false;
                 return Ok(Self {
                     path,
                     file,
@@ -402,7 +405,8 @@ impl Slot {
     }
 
     const fn failed_syncs(&self) -> FailedSyncs {
-        let (commands, events) = (self.flags & COMMANDS_FAILED, self.flags & EVENTS_FAILED);
+        let commands = self.flags & COMMANDS_FAILED;
+        let events = self.flags & EVENTS_FAILED;
         FailedSyncs { commands: commands != 0, events: events != 0 }
     }
 

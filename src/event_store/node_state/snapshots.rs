@@ -233,7 +233,8 @@ impl Snapshots {
     pub fn load(path: &Path) -> Result<(SnapshotMark, Vec<u8>), SnapshotFileError> {
         let (file, header) = Header::read(path)?;
         let bytes = header.content_len();
-        let (mut hash, mut content) = (XxHash3_64::new(), Vec::new());
+        let mut hash = XxHash3_64::new();
+        let mut content = Vec::new();
         // A sparse file can be longer than any memory.
         content.try_reserve_exact(bytes).map_err(|error| io_error("read", path)(error.into()))?;
         while content.len() < bytes {
@@ -255,7 +256,8 @@ impl Snapshots {
     /// As [`Snapshots::load`].
     pub fn check(path: &Path) -> Result<SnapshotMark, SnapshotFileError> {
         let (mut file, header) = Header::read(path)?;
-        let (mut hash, mut left) = (XxHash3_64::new(), header.content_len());
+        let mut hash = XxHash3_64::new();
+        let mut left = header.content_len();
         let mut part = vec![0; left.min(PART_BYTES)];
         while left > 0 {
             let part = &mut part[..left.min(PART_BYTES)];
@@ -308,7 +310,8 @@ impl Reader {
     /// [`SnapshotFileError::Ahead`], [`SnapshotFileError::OtherLog`], or an error of reading the
     /// log.
     pub fn has_passed(&mut self, end: &FrameChain) -> Result<(), SnapshotFileError> {
-        let (position, log) = (end.end, self.kind());
+        let position = end.end;
+        let log = self.kind();
         if position > self.committed() {
             return Err(SnapshotFileError::Ahead { position, log, committed: self.committed() });
         }

@@ -63,7 +63,8 @@ fn of_records(kind: LogKind, one: &LogRecord<'_>, other: &LogRecord<'_>) -> Diff
 
 /// The field that contains the byte at `offset` of a record, and its value.
 fn field_at(content: &Content<'_>, offset: usize) -> (String, String) {
-    let (mut end, mut found) = (0, None);
+    let mut end = 0;
+    let mut found = None;
     content.fields(&mut |field| {
         end += field.bytes.len();
         if found.is_none() && offset < end {
@@ -79,7 +80,8 @@ fn field_at(content: &Content<'_>, offset: usize) -> (String, String) {
 
 fn of_headers(one: &FrameHeader, other: &FrameHeader) -> Difference {
     let offset = differing(one.as_bytes(), other.as_bytes());
-    let (mut end, mut found) = (0, ("header", [0; 2]));
+    let mut end = 0;
+    let mut found = ("header", [0; 2]);
     // Compares every field, in the order of the bytes.
     macro_rules! compare {
         ($($field:ident)*) => {

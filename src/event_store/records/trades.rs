@@ -221,7 +221,9 @@ impl Trades {
     /// Settles one side of a bust. The second side also returns the bust.
     pub fn busted(&mut self, event: &FillBusted) -> Result<(Settlement, Option<Amended>), String> {
         let old = Amounts { price: event.price, notional: event.notional, fee: event.fee };
-        let (new, cash, shares) = (Amounts::default(), event.cash, event.shares);
+        let new = Amounts::default();
+        let cash = event.cash;
+        let shares = event.shares;
         self.amend(AmendedSide { party: party!(event), old, new, cash, shares }, true)
     }
 
@@ -232,7 +234,8 @@ impl Trades {
     ) -> Result<(Settlement, Option<Amended>), String> {
         let old = Amounts { price: e.old_price, notional: e.old_notional, fee: e.old_fee };
         let new = Amounts { price: e.price, notional: e.notional, fee: e.fee };
-        let (cash, shares) = (e.cash, e.shares);
+        let cash = e.cash;
+        let shares = e.shares;
         self.amend(AmendedSide { party: party!(e), old, new, cash, shares }, false)
     }
 

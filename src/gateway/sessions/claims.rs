@@ -41,7 +41,8 @@ impl Claim {
 impl Core {
     /// Notes the claim of an authenticated login, unless an earlier one is still being judged.
     pub(crate) fn note_claim(&mut self, port: PortId, sequence: u64) {
-        let (made, log_end) = (self.now, self.history.log.committed());
+        let made = self.now;
+        let log_end = self.history.log.committed();
         self.claim.get_or_insert(Claim { port, sequence, made, log_end, missing: None });
     }
 

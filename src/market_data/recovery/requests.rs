@@ -124,7 +124,8 @@ impl Requests {
     /// # Errors
     /// If the log cannot be read.
     pub fn run(mut self, stop: &StopFlag) -> Result<(), StoreError> {
-        let (mut datagram, mut is_behind) = ([0; HEADER_BYTES + 1], true);
+        let mut datagram = [0; HEADER_BYTES + 1];
+        let mut is_behind = true;
         while !stop.is_set() {
             let wait = if is_behind { Duration::from_nanos(1) } else { TURN };
             if let Err(error) = rialto_runtime::sys::network::wait::readable(&self.socket, wait) {

@@ -321,7 +321,8 @@ fn serve(mut stream: TcpStream, asks: &Sender<Waiting>) -> io::Result<Ended> {
 /// Reads the login request with which a connection begins. `None` if it begins with something else.
 fn login(stream: &mut TcpStream) -> io::Result<Option<LoginRequest>> {
     let late = Instant::now() + LOGIN_WITHIN;
-    let (mut bytes, mut filled) = ([0; 2 * LOGIN_REQUEST_BYTES_MAX], 0);
+    let mut bytes = [0; 2 * LOGIN_REQUEST_BYTES_MAX];
+    let mut filled = 0;
     while Instant::now() < late {
         stream.set_read_timeout(Some(late.duration_since(Instant::now()).max(TURN_MIN)))?;
         match stream.read(&mut bytes[filled..]) {

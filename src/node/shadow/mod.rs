@@ -212,7 +212,8 @@ impl Shadow {
     /// Applies all commands up to the log's current end or to command `to`, and takes a snapshot
     /// there.
     fn go_to(&mut self, to: u64, stop: &StopFlag) -> Result<(), ShadowError> {
-        let (begun, all) = (self.end, self.commands.committed());
+        let begun = self.end;
+        let all = self.commands.committed();
         let mut progress = Progress::new("applying commands");
         while self.end < all && !stop.is_set() {
             progress.at(self.end, all);
@@ -249,7 +250,8 @@ impl Shadow {
 
     /// Takes a snapshot after the last applied frame, and prints its details.
     fn take(&mut self) -> Result<(), ShadowError> {
-        let (start, state_hash) = (Instant::now(), self.engine.state_hash());
+        let start = Instant::now();
+        let state_hash = self.engine.state_hash();
         let events = *self.engine.chain();
         let segment_bytes = self.commands.segment_bytes();
         let last = self.commands.frame_containing(Position(self.end.0 - LINE_BYTES as u64))?;
@@ -257,8 +259,10 @@ impl Shadow {
         let content = self.engine.snapshot();
         let path = self.snapshots.store(&self.commands, &mark, &content)?;
         self.taken = self.end;
-        let (sequence, bytes) = (mark.commands.next_sequence - 1, content.len());
-        let (millis, path) = (start.elapsed().as_millis(), path.display());
+        let sequence = mark.commands.next_sequence - 1;
+        let bytes = content.len();
+        let millis = start.elapsed().as_millis();
+        let path = path.display();
         println!(
             "snapshot of command {sequence}: state {state_hash:016x}, {bytes} bytes, {millis} ms, \
              {path}"

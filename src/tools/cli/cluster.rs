@@ -183,7 +183,8 @@ impl TokenArgs {
         let file = self.file(config, host)?;
         let valid_for = self.hours.map_or(token::VALID_FOR, Duration::from_hours);
         token::make(config, host, valid_for, &file)?;
-        let (file, hours) = (file.display(), valid_for.as_secs() / 3_600);
+        let file = file.display();
+        let hours = valid_for.as_secs() / 3_600;
         let own = config.venue().expect("checked above").listen(Endpoint::Cluster);
         println!("the token of host {host} is in {file}; it works once, within {hours} h");
         println!("copy it to that host, and run there: rialto join {own} --token FILE");
@@ -285,7 +286,8 @@ fn status(config: &Config, as_json: bool) -> Result<(), CliError> {
     // A node that does not run knows nothing of the other nodes.
     let peers = file.is_running().then(|| peers(config));
     let peers = peers.filter(|peers| peers.is_ok() || file.is_running());
-    let (is_running, peers) = (peers.is_some(), peers.unwrap_or(Ok(Vec::new())));
+    let is_running = peers.is_some();
+    let peers = peers.unwrap_or(Ok(Vec::new()));
     let running = if is_running { Ok(()) } else { Err(CliError::NotRunning) };
     let hosts = Hosts::current(config)?;
     let is_removed = was_removed(config) && counters.get("leader") == Some(&json!(0));
@@ -329,7 +331,8 @@ fn status(config: &Config, as_json: bool) -> Result<(), CliError> {
     let [last, committed, durable] = ["last_index", "committed_index", "durable_index"].map(value);
     println!("log ends at frame {last}, committed up to {committed}, persisted up to {durable}");
     print_own_state(&file, value("multicast_lost") == 1);
-    let (needed, reachable) = (quorum.max(voters / 2 + 1), value("reachable_voters"));
+    let needed = quorum.max(voters / 2 + 1);
+    let reachable = value("reachable_voters");
     if is_running && leader == 0 && value("refuses_jump") == 1 {
         println!(
             "the clock is far after the log: correct it, or run `rialto cluster confirm-date`"

@@ -86,7 +86,8 @@ pub fn run(args: &Args) -> Result<(), CliError> {
 }
 
 fn describe(config: &Config) -> String {
-    let (node, logs) = (config.node(), config.logs());
+    let node = config.node();
+    let logs = config.logs();
     let durability = match logs.durability {
         Durability::Memory => "memory",
         Durability::Disk => "disk",
@@ -184,7 +185,8 @@ fn port(port: Option<&PortSettings>, marking: Marking) -> String {
 }
 
 fn cluster(config: &Config) -> Option<String> {
-    let (cluster, replication) = (config.cluster()?, config.replication());
+    let cluster = config.cluster()?;
+    let replication = config.replication();
     let transport = match (&cluster.transport, replication.group) {
         (ClusterTransport::Udp, None) => "UDP unicast".to_owned(),
         (ClusterTransport::Udp, Some(group)) => format!("UDP multicast to {group}"),
@@ -198,7 +200,8 @@ fn cluster(config: &Config) -> Option<String> {
     let port = replication.port.as_ref();
     let path =
         port.map_or("kernel sockets".to_owned(), |port| format!("dpdk {}", port.dpdk.device));
-    let (voters, learners) = (cluster.hosts(true), cluster.hosts(false));
+    let voters = cluster.hosts(true);
+    let learners = cluster.hosts(false);
     Some(format!("voters {voters:?}, learners {learners:?}; {transport} over {path}"))
 }
 
@@ -238,7 +241,8 @@ fn snapshots(snapshots: &Snapshots) -> String {
 fn retention(retention: &Retention) -> String {
     let Retention::Needed(kept) = retention else { return "everything is kept".to_owned() };
     let hours = kept.time.second() / 3_600;
-    let (gib, percent) = (kept.bytes >> 30, kept.disk_percent);
+    let gib = kept.bytes >> 30;
+    let percent = kept.disk_percent;
     let archive = kept.archive.as_ref();
     let parts = [
         Some("what a restart and the day's sessions need".to_owned()),

@@ -129,7 +129,8 @@ fn simulate_all(args: &Args) -> Sum {
     let (done, outcomes) = mpsc::channel();
     thread::scope(|scope| {
         for _ in 0..threads() {
-            let (next, done) = (&next, done.clone());
+            let next = &next;
+            let done = done.clone();
             scope.spawn(move || {
                 loop {
                     let seed = next.fetch_add(1, Ordering::Relaxed);

@@ -77,11 +77,14 @@ pub fn run(args: &Args) -> Result<(), LabError> {
         "soak: {seconds} s with seed {first_seed}; to repeat its faults: --seed {first_seed}"
     );
     let round_max = (ORDERS_MAX / u64::from(brokers * rate + OTHERS_RATE)).max(SECONDS_MIN);
-    let (rounds, stop) = (seconds.div_ceil(round_max), network::signals()?);
-    let (mut total, mut outcome) = (Value::Null, Ok(()));
+    let rounds = seconds.div_ceil(round_max);
+    let stop = network::signals()?;
+    let mut total = Value::Null;
+    let mut outcome = Ok(());
     for round in 0..rounds {
         // These lengths differ by a second at most, and add up to the whole.
-        let (seconds, seed) = ((seconds + round) / rounds, first_seed.wrapping_add(round));
+        let seconds = (seconds + round) / rounds;
+        let seed = first_seed.wrapping_add(round);
         if rounds > 1 {
             eprintln!("soak: round {} of {rounds}: --seconds {seconds} --seed {seed}", round + 1);
         }

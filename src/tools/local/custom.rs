@@ -52,7 +52,8 @@ impl Market {
             firm.insert("open_orders_max".into(), i64::try_from(most).unwrap_or(i64::MAX).into());
             orders += most;
         }
-        let (text, accounts) = (file.to_string(), rows(&file, "account").count());
+        let text = file.to_string();
+        let accounts = rows(&file, "account").count();
         market::Market::parse(path, &text).map_err(|why| {
             format!("{why}; the sandbox adds ports for the accounts 101 to 106, so renumber yours")
         })?;

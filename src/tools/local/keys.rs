@@ -16,7 +16,8 @@ pub(super) const KEYS: &str = "keys.toml";
 
 /// Links the file in `dir`, and follows its replacement or removal until the result is dropped.
 pub(super) fn follow(dir: &Path) -> io::Result<Sender<()>> {
-    let (file, link) = (dir.join(KEYS), dir.join(WEB_FOLDER).join(KEYS));
+    let file = dir.join(KEYS);
+    let link = dir.join(WEB_FOLDER).join(KEYS);
     fs::hard_link(&file, &link)?;
     let mut linked = inode(&file);
     let (guard, dropped) = mpsc::channel();

@@ -92,7 +92,8 @@ impl Local {
             bind(address)?;
         }
         let (dir, temporary) = make_directory(site.dir.as_deref())?;
-        let (need, free) = (plan.log_bytes + ((4 * SEGMENT_MIB) << 20), free_bytes(&dir)?);
+        let need = plan.log_bytes + ((4 * SEGMENT_MIB) << 20);
+        let free = free_bytes(&dir)?;
         if need > free {
             let why = format!(
                 "the node's logs may need {} MiB, and {} are free; name another --dir, or play \
@@ -105,7 +106,8 @@ impl Local {
         let on_disk = Scratch::for_control(&dir)?;
         let control = on_disk.as_ref().map_or(&*dir, Scratch::path).join("control");
         let programs = plan.programs(free - need)?;
-        let (place, settings) = (Place::within(&dir), plan.node_file(&dir, &control, &programs));
+        let place = Place::within(&dir);
+        let settings = plan.node_file(&dir, &control, &programs);
         let staff: Vec<_> = founding::STAFF.split(',').map(str::to_owned).collect();
         let market_file = market.file.clone().unwrap_or_else(|| place.market());
         let config = founding::found(&place, &settings, &market_file, &market.text, &staff)?;
@@ -181,7 +183,8 @@ impl Local {
         let is_own = |url: &&str| {
             url.split('/').nth(2).and_then(|at| at.parse::<SocketAddrV4>().ok()) == Some(address)
         };
-        let (began, restarts) = (Instant::now(), format!("companion.{}.restarts", program.name()));
+        let began = Instant::now();
+        let restarts = format!("companion.{}.restarts", program.name());
         loop {
             let has_ended = CounterReader::open(&self.config.logs().directory).is_ok_and(|node| {
                 node.counters().any(|(name, count)| name == restarts && count > 0)
@@ -244,7 +247,8 @@ impl Local {
         for row in more {
             print_row(row);
         }
-        let (user, secret) = (USER.port, self.secret(USER.port)?);
+        let user = USER.port;
+        let secret = self.secret(USER.port)?;
         print_row(&format!(
             "  feed   {} on {}  requests {requests}  snapshots {snapshots}",
             at.feed, at.source
@@ -396,12 +400,14 @@ fn make_directory(named: Option<&Path>) -> Result<(PathBuf, Option<Scratch>)> {
 
 /// Gives the API server the secret of its port and a new key. Returns its id and secret.
 fn write_web_files(dir: &Path) -> Result<[String; 2]> {
-    let (folder, port) = (dir.join(WEB_FOLDER), PortName::new(WEB.port));
+    let folder = dir.join(WEB_FOLDER);
+    let port = PortName::new(WEB.port);
     private_directory(&folder)?;
     PortSecrets::read(&dir.join("secrets"))
         .and_then(|all| all.only(port.as_slice()).write_new(&folder.join("secrets")))
         .map_err(io::Error::other)?;
-    let (mut command, keys) = (program::rialto()?, dir.join(keys::KEYS));
+    let mut command = program::rialto()?;
+    let keys = dir.join(keys::KEYS);
     command.args(["api", "key", "--account", &WEB.account.to_string(), "--scope", "trade"]);
     let made = command.arg("--keys").arg(&keys).output()?;
     let said = String::from_utf8_lossy(&made.stdout);

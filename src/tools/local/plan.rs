@@ -42,7 +42,8 @@ pub struct Plan<'a> {
 impl Plan<'_> {
     /// The companions that can run, if the logs leave `spare_bytes` of the disk.
     pub(super) fn programs(&self, spare_bytes: u64) -> io::Result<Vec<Program>> {
-        let (this, mut programs) = (env::current_exe()?, self.companions.to_vec());
+        let this = env::current_exe()?;
+        let mut programs = self.companions.to_vec();
         programs.extend((!self.site.no_page).then_some(Program::Api));
         programs.retain(|program| {
             let file = match program {
@@ -81,7 +82,8 @@ impl Plan<'_> {
         let without = Program::ALL.into_iter().filter(|program| !programs.contains(program));
         let without: Vec<_> = without.map(Program::name).collect();
         let allow = if self.site.listen.is_loopback() { "127.0.0.0/8" } else { "0.0.0.0/0" };
-        let (control, names) = (quoted(control), toml::Value::from(self.names.to_vec()));
+        let control = quoted(control);
+        let names = toml::Value::from(self.names.to_vec());
         // The API server trades at the brokers' address, so that a proxy's faults reach it too.
         let connect = reachable(self.site.addresses().order_entry);
         let [secrets, keys, notice] =

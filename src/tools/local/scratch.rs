@@ -113,7 +113,8 @@ pub fn temp_dir_on_disk() -> PathBuf {
 /// Removes the directories that killed commands of this user have left in `parent`.
 pub fn remove_abandoned(parent: &Path) {
     let remove = |entry: fs::DirEntry| {
-        let (name, lock) = (entry.file_name(), entry.path().join(LOCK));
+        let name = entry.file_name();
+        let lock = entry.path().join(LOCK);
         let own = entry.metadata()?;
         // The name is written under the lock, so it is read before the lock is tried.
         let is_abandoned = name.as_bytes().starts_with(PREFIX.as_bytes())

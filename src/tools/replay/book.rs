@@ -53,7 +53,8 @@ impl Book {
     /// As [`Book::add`], with [`Order::after_user`].
     pub(crate) fn add_after(&mut self, id: u64, terms: Terms, number: u32, after_user: u64) {
         self.arrivals += 1;
-        let (ladder, rank) = (&mut self.sides[terms.side as usize], rank(terms.side, terms.price));
+        let ladder = &mut self.sides[terms.side as usize];
+        let rank = rank(terms.side, terms.price);
         ladder.queue.insert((rank, self.arrivals), id);
         *ladder.levels.entry(rank).or_default() += u64::from(terms.shares);
         self.orders.insert(
@@ -70,7 +71,8 @@ impl Book {
         order.total -= if is_executed { 0 } else { shares };
         let order = *order;
         let Terms { side, price, shares: left } = order.terms;
-        let (ladder, rank) = (&mut self.sides[side as usize], rank(side, price));
+        let ladder = &mut self.sides[side as usize];
+        let rank = rank(side, price);
         if let Entry::Occupied(mut level) = ladder.levels.entry(rank) {
             *level.get_mut() -= u64::from(shares);
             if *level.get() == 0 {

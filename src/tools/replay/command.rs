@@ -222,7 +222,8 @@ impl<'a> Playback<'a> {
         users: &[Participant],
     ) -> Result<Self> {
         let (survey, record) = selection.survey(files)?;
-        let (market, log_bytes) = (of_record(&survey, users), log_bytes(&survey));
+        let market = of_record(&survey, users);
+        let log_bytes = log_bytes(&survey);
         Ok(Self { market, log_bytes, selection, survey, record })
     }
 
@@ -259,7 +260,8 @@ pub fn run(args: &Args) -> Result<ExitCode> {
     }
     let (survey, record) = args.selection.survey(&args.files)?;
     let verifier = args.verifier(&survey, &record)?;
-    let (surveyed, stop) = (started.elapsed(), stop_flag()?);
+    let surveyed = started.elapsed();
+    let stop = stop_flag()?;
     let mut cursor = Cursor::new(record, &survey, &stop);
     if args.lockstep.lockstep {
         if let Some(from) = args.selection.from {
@@ -356,7 +358,8 @@ impl Args {
 
 /// Starts an exchange for the record. Also returns where and as whom the replay logs in.
 fn start(site: &SiteArgs, survey: &Survey) -> Result<(Local, (SocketAddr, Credentials))> {
-    let (at, market) = (site.addresses(), &of_record(survey, &[USER, WEB]));
+    let at = site.addresses();
+    let market = &of_record(survey, &[USER, WEB]);
     let log_bytes = log_bytes(survey);
     let plan = Plan { site, at, market, log_bytes, companions: &[], tables: "", names: &[] };
     let local = Local::start(&plan)?;

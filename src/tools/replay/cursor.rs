@@ -25,7 +25,8 @@ pub(crate) struct Cursor<'a> {
 
 impl<'a> Cursor<'a> {
     pub(crate) fn new(record: Record, survey: &'a Survey, stop: &'a AtomicBool) -> Self {
-        let (converter, first) = (Converter::new(record.format, survey), survey.first.unwrap_or(0));
+        let converter = Converter::new(record.format, survey);
+        let first = survey.first.unwrap_or(0);
         Self {
             record,
             converter,

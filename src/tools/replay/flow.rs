@@ -52,10 +52,13 @@ impl Writer {
     fn new(survey: &Survey) -> Self {
         let mut books = vec![(None, 0); survey.books.len()];
         for (book, listing) in survey.listings() {
-            let (tick, reference) = (listing.tick.into(), listing.reference.into());
+            let tick = listing.tick.into();
+            let reference = listing.reference.into();
             books[book].0 = Some(Listing { tick, reference });
         }
-        let (listed, orders, operations) = (Vec::new(), Vec::new(), Vec::new());
+        let listed = Vec::new();
+        let orders = Vec::new();
+        let operations = Vec::new();
         Self { books, listed, orders, operations, trades: TradeHash::default() }
     }
 
@@ -70,7 +73,8 @@ impl Writer {
             let operation = match request {
                 Request::Enter { number, book, terms, kind } => {
                     for fill in expected.fills.iter().filter(|_| kind == Kind::Immediate) {
-                        let (resting, price) = (fill.number, fill.price.into());
+                        let resting = fill.number;
+                        let price = fill.price.into();
                         let trade =
                             Trade { resting, incoming: number, price, quantity: fill.shares };
                         self.trades.add(&trade);

@@ -41,7 +41,8 @@ use self::survey::Survey;
 /// # Errors
 /// A file cannot be read or has a fault.
 pub fn count_messages(files: &[PathBuf]) -> Result<u64> {
-    let (mut record, mut count) = (Record::whole(files)?, 0);
+    let mut record = Record::whole(files)?;
+    let mut count = 0;
     while record.next()?.is_some() {
         count += 1;
     }

@@ -16,7 +16,8 @@ pub(crate) const REPLAY: Participant = Participant { port: "PLAY", account: RECO
 
 pub(crate) fn of_record(survey: &Survey, users: &[Participant]) -> Market {
     let mut file = MarketFile::default();
-    let (mut symbols, mut tables) = (Vec::new(), BTreeSet::new());
+    let mut symbols = Vec::new();
+    let mut tables = BTreeSet::new();
     let show = |price: u32| decimal::show(price.into(), DECIMALS);
     for (_, Listing { symbol, tick, displayed: (step, from), reference }) in survey.listings() {
         let ticks = if tick == step {
@@ -25,7 +26,8 @@ pub(crate) fn of_record(survey: &Survey, users: &[Participant]) -> Market {
             tables.insert((step, from));
             format!("tick_table = '{step}-{from}'")
         };
-        let (quoted, reference) = (toml::Value::from(symbol.text()), show(reference));
+        let quoted = toml::Value::from(symbol.text());
+        let reference = show(reference);
         let _infallible = writeln!(
             file.0,
             "[[instrument]]\nsymbol = {quoted}\ncurrency = 'USD'\n{ticks}\n\
@@ -34,7 +36,8 @@ pub(crate) fn of_record(survey: &Survey, users: &[Participant]) -> Market {
         symbols.push(symbol.text());
     }
     for (step, from) in tables {
-        let (tick, edge) = (show(step), show(from));
+        let tick = show(step);
+        let edge = show(from);
         let _infallible = writeln!(
             file.0,
             "[[tick_table]]\nname = '{step}-{from}'\nsteps = [{{ from = '0', below = '{edge}', \

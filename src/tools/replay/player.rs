@@ -87,10 +87,13 @@ impl<'a> Player<'a> {
 
     /// Plays the rest of the record, until it ends or the stop flag is set.
     pub(crate) fn play(&mut self, speed: Speed) -> Result<()> {
-        let (start, mut progress) = (Instant::now(), Progress::new());
-        let (mut drained, mut origin) = (Duration::ZERO, None);
+        let start = Instant::now();
+        let mut progress = Progress::new();
+        let mut drained = Duration::ZERO;
+        let mut origin = None;
         while let Some(event) = self.cursor.peek()? {
-            let (now, first) = (start.elapsed(), self.cursor.span.0);
+            let now = start.elapsed();
+            let first = self.cursor.span.0;
             let mut time = event.time;
             if let (
                 Speed::Permille(permille),
@@ -170,7 +173,8 @@ impl<'a> Player<'a> {
                 Message::Correction(..) | Message::Book(_, Action::Restate { is_last: false, .. })
             );
             let top = (is_whole && recorded.held.is_empty()).then(|| recorded.entered.top());
-            let (place, expected) = (event.place, converter.out.expected.clone());
+            let place = event.place;
+            let expected = converter.out.expected.clone();
             self.session.mark(Some(Check { book, place, is_whole, top, expected }))?;
         }
         keep_alive(&mut self.session, self.cursor.played)

@@ -128,7 +128,8 @@ impl Session {
         if unknown.is_empty() {
             return Ok(session);
         }
-        let (count, named) = (unknown.len(), unknown[..unknown.len().min(NAMED_MAX)].join(", "));
+        let count = unknown.len();
+        let named = unknown[..unknown.len().min(NAMED_MAX)].join(", ");
         Err(format!(
             "the node does not list {count} of the record's symbols: {named}; add them to its \
              market, or choose others with --symbols"
@@ -164,7 +165,8 @@ impl Session {
         let number = number.checked_add(self.offset).filter(|number| *number < u32::MAX);
         let used_up =
             || "the port has no user reference numbers left today; use another".to_owned();
-        let (number, options) = (UserRefNum(number.ok_or_else(used_up)?), Options::default());
+        let number = UserRefNum(number.ok_or_else(used_up)?);
+        let options = Options::default();
         match request {
             Request::Cancel { total, .. } => {
                 self.client.cancel(&Cancel::new(number, Quantity(total)), &options)?;

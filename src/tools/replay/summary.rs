@@ -41,8 +41,9 @@ impl Summary {
             "rejected": {},
         });
         let end = if cursor.is_complete() { "" } else { ", then stopped" };
-        let (messages, from, to) =
-            (format::count(cursor.played), cursor.record.moment(from, clock), clock(to));
+        let messages = format::count(cursor.played);
+        let from = cursor.record.moment(from, clock);
+        let to = clock(to);
         let text = format!("played {messages} messages, {from} to {to}{end}\n");
         let mut summary = Self { text, json, has_failed: false };
         summary.line(answers.trades, "trades between recorded orders");
@@ -64,7 +65,8 @@ impl Summary {
         for (repair, &(count, first)) in &out.repairs.0 {
             let (key, words) = repair.names();
             let unit = cursor.record.format.unit();
-            let (favours, number) = (repair.favours(), first.number);
+            let favours = repair.favours();
+            let number = first.number;
             let bias = match favours {
                 "user" => "; in your favour",
                 "record" => "; against you",
@@ -133,8 +135,8 @@ impl Summary {
         self.json["volume"]["extra"] = verifier.extra_volume.into();
         let mut books = Vec::new();
         for comparison in &verifier.comparisons {
-            let (file, levels) =
-                (comparison.file.path.display().to_string(), comparison.file.levels());
+            let file = comparison.file.path.display().to_string();
+            let levels = comparison.file.levels();
             let mut tally = self.tally(
                 comparison.changes,
                 &format!("changes of {levels}-level books equal {file}"),

@@ -69,7 +69,8 @@ pub(crate) struct Listing {
 impl Survey {
     /// Reads the record to its end. The replay is to start at `from`.
     pub(crate) fn of(record: &mut Record, from: u64) -> Result<Self> {
-        let (mut survey, mut progress) = (Self::default(), Progress::new());
+        let mut survey = Self::default();
+        let mut progress = Progress::new();
         while let Some(event) = record.next()? {
             survey.messages += u64::from(!matches!(event.message, Message::Correction(..)));
             survey.last = event.time;
@@ -98,11 +99,13 @@ impl Survey {
         if self.books.len() <= book {
             self.books.resize_with(book + 1, BookSurvey::default);
         }
-        let (survey, file) = (&mut self.books[book], event.place.file);
+        let survey = &mut self.books[book];
+        let file = event.place.file;
         if let Some(&other) = survey.files.last().filter(|last| **last != file)
             && survey.files.contains(&file)
         {
-            let (symbol, other) = (record.symbols.names[book], record.path(other).display());
+            let symbol = record.symbols.names[book];
+            let other = record.path(other).display();
             let why = format!("has {symbol} at the same time as {other}; name one of them");
             return Err(Error::in_file(record.path(file), why));
         }

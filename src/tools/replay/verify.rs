@@ -251,7 +251,8 @@ impl Comparison {
 
     /// The fewest changes to skip on both sides after which they agree again.
     fn skips(&self) -> (usize, usize) {
-        let (ours, theirs) = (self.ours.len(), self.theirs.len());
+        let ours = self.ours.len();
+        let theirs = self.theirs.len();
         let agree = |&(i, j): &(usize, usize)| {
             let mut pairs = self.ours.range(i.min(ours)..).zip(self.theirs.range(j.min(theirs)..));
             i < ours && j < theirs && pairs.by_ref().take(RUN).all(|(one, other)| one == other)

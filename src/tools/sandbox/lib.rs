@@ -120,7 +120,8 @@ fn with_traders(args: &Args) -> Result<()> {
     if !args.selection.is_whole() {
         return Err("--speed, --from, --to, --symbols and --wait need --replay".to_owned().into());
     }
-    let (market, stop) = (traders_market(args)?, watch_for_stop(args)?);
+    let market = traders_market(args)?;
+    let stop = watch_for_stop(args)?;
     let (mut local, node, tasks) = open(args, &market, 0)?;
     if market.begins_in_break && local.runs(Program::Days) {
         phases::await_break(&mut local)?;
@@ -213,15 +214,14 @@ fn stay(mut local: Local, asked: &Receiver<Task>, stop: &AtomicBool, room: Durat
 /// Starts the venue and prints how to use it. Also returns the node's own order-entry address.
 fn open(args: &Args, market: &Market, log_bytes: u64) -> Result<(Local, SocketAddrV4, Tasks)> {
     let site = &args.site;
-    let (mut public, fix, control) = (
-        site.addresses(),
-        site.public(FIX_PORT.0, FIX_PORT.1),
-        site.public(CONTROL_PORT.0, CONTROL_PORT.1),
-    );
+    let mut public = site.addresses();
+    let fix = site.public(FIX_PORT.0, FIX_PORT.1);
+    let control = site.public(CONTROL_PORT.0, CONTROL_PORT.1);
     let [ouch_listener, fix_listener, control_listener] =
         [public.order_entry, fix, control].map(bind);
-    let (ouch_listener, fix_listener, control_listener) =
-        (ouch_listener?, fix_listener?, control_listener?);
+    let ouch_listener = ouch_listener?;
+    let fix_listener = fix_listener?;
+    let control_listener = control_listener?;
     let inner_feed = relay::inner_group(site.private(9_011, 7));
     let inner_ufo = site.private(9_012, 8);
     let ufo = UfoProxy::serve(public.order_entry, inner_ufo)?;
@@ -236,11 +236,13 @@ fn open(args: &Args, market: &Market, log_bytes: u64) -> Result<(Local, SocketAd
     public.source = relay.source;
 
     // These two have the TCP ports whose numbers the feed uses for UDP.
-    let (desk, metrics) = (site.private(8_090, 2), site.private(9_464, 3));
+    let desk = site.private(8_090, 2);
+    let metrics = site.private(9_464, 3);
     let companions = &mut vec![Program::Fix, Program::Reporter, Program::Days];
     companions.extend(bind(desk).map(|_| Program::Desk));
     companions.extend(bind(metrics).map(|_| Program::Metrics));
-    let (inner, sessions) = (site.private(9_012, 8), rules::fix_sessions(&args.with));
+    let inner = site.private(9_012, 8);
+    let sessions = rules::fix_sessions(&args.with);
     let tables = &format!(
         "[desk]\nlisten = \"{desk}\"\n[metrics]\nlisten = \"{metrics}\"\n[fix]\nlisten = \"{inner}\"\n\
          {sessions}"
@@ -257,7 +259,8 @@ fn open(args: &Args, market: &Market, log_bytes: u64) -> Result<(Local, SocketAd
     if local.await_server(Program::Fix, Endpoint::Fix)?.is_some() {
         connections.serve(fix_listener, inner, Protocol::Fix);
         for (port, version) in FIX_SESSIONS {
-            let (fix, password) = (reachable(fix), local.secret(port)?);
+            let fix = reachable(fix);
+            let password = local.secret(port)?;
             let login = format!("SenderCompID {port}  TargetCompID RIALTO  password {password}");
             print_row(&format!("  {port:<6} {fix}  {version}  {login}"));
         }

@@ -104,7 +104,8 @@ impl Connections {
                 let mut state = all.state();
                 if state.open.len() < CONNECTIONS_MAX {
                     state.accepted += 1;
-                    let (number, all) = (state.accepted, Arc::clone(&all));
+                    let number = state.accepted;
+                    let all = Arc::clone(&all);
 
                     state.open.insert(number, (String::new(), Arc::clone(&client)));
                     thread::spawn(move || {

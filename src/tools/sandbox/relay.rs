@@ -37,7 +37,8 @@ pub(super) struct Relay {
 impl Relay {
     /// Opens the sockets from `inner` to the site's feed, which is a group or one host.
     pub(super) fn open(inner: SocketAddrV4, site: &SiteArgs) -> Result<Self> {
-        let (listen, public) = (site.listen, site.addresses().feed);
+        let listen = site.listen;
+        let public = site.addresses().feed;
         // The source address selects the interface. Without one, the routes do, if there is any.
         let open = |source: Ipv4Addr| {
             let socket = UdpSocket::bind((source, 0))?;
@@ -63,7 +64,8 @@ impl Relay {
         let Self { mut receiver, sender, member, .. } = self;
         if let Some(other) = member.and_then(|(member, joined)| member.senders(joined).pop_first())
         {
-            let (other, group) = (other.ip(), sender.peer_addr()?);
+            let other = other.ip();
+            let group = sender.peer_addr()?;
             return Err(format!(
                 "{other} already sends a feed to {group},\n\
              and clients would mix the books; add --port-base 0, or name another --feed"

@@ -45,8 +45,8 @@ pub fn company(index: usize) -> (Instrument, String) {
         (symbol.to_owned(), name.to_owned(), cents)
     } else {
         let other = index - LEADERS.len();
-        let (place, trade) =
-            (PLACES[other % PLACES.len()], TRADES[other / PLACES.len() % TRADES.len()]);
+        let place = PLACES[other % PLACES.len()];
+        let trade = TRADES[other / PLACES.len() % TRADES.len()];
         let series = other / (PLACES.len() * TRADES.len());
         let series = if series == 0 { String::new() } else { (series + 1).to_string() };
         let symbol = format!("{}{}{series}", &place[..2], &trade[..2]).to_uppercase();

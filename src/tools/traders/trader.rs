@@ -221,7 +221,8 @@ impl Trader {
     fn missing_quote(&mut self, elapsed: Duration) -> Option<Quote> {
         (0..self.made.len().min(INSTRUMENTS_TRIED_MAX)).find_map(|_| {
             self.made.rotate_left(1);
-            let (index, middle) = (self.made[0], self.middle(self.made[0], elapsed));
+            let index = self.made[0];
+            let middle = self.middle(self.made[0], elapsed);
             ladder(index, middle, LEVELS).find(|quote| !self.quotes.contains_key(quote))
         })
     }

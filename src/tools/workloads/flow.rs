@@ -204,8 +204,8 @@ impl MarketWriter {
                 self.push(&update);
                 continue;
             }
-            let (lot_size, none) =
-                (u32::try_from(LOT).expect("a hundred"), ListingRules::default());
+            let lot_size = u32::try_from(LOT).expect("a hundred");
+            let none = ListingRules::default();
             let rules = ListingRules { tick_table: 1, daily_limit_bps: DAILY_LIMIT_BPS, ..none };
             self.push(&InstrumentUpdate { lot_size, ..update }.with_rules(rules));
             self.push(&PriceBand {

@@ -58,7 +58,8 @@ impl Orders {
     ) {
         let &Operation { kind, side, instrument, number, price, quantity, executed, .. } =
             operation;
-        let (original, now) = (self.names[operation.target as usize], writer.now);
+        let original = self.names[operation.target as usize];
+        let now = writer.now;
         let time_in_force = match terms.style {
             Style::Immediate => TimeInForce::ImmediateOrCancel,
             _ => TimeInForce::Day,

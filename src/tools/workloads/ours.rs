@@ -51,7 +51,8 @@ impl OurBooks {
             if fill.leaves.is_zero() {
                 self.handles[resting as usize] = OrderHandle::NONE;
             }
-            let (price, quantity) = (fill.price.0, fill.quantity.0);
+            let price = fill.price.0;
+            let quantity = fill.quantity.0;
             tell(Trade { resting, incoming: number, price, quantity });
         }
         if !order.open.is_zero() {

@@ -128,7 +128,8 @@ impl Log {
         (mut orders, mut terms): (Orders, impl Iterator<Item = Terms>),
         define_rules: impl FnOnce(&mut MarketWriter),
     ) -> Self {
-        let (crowd, instruments) = (writer.crowd, workload.instruments);
+        let crowd = writer.crowd;
+        let instruments = workload.instruments;
         let capacity = Capacity {
             orders: crowd.firms * firm_orders_max,
             // Includes the balances of the account that receives the fees.
@@ -413,7 +414,8 @@ impl FrameSink for FillReader<'_> {
                 continue;
             }
             let resting = self.resting.take().expect("the resting side comes first");
-            let (price, quantity) = (fill.price.0, fill.quantity.0);
+            let price = fill.price.0;
+            let quantity = fill.quantity.0;
             self.hash.add(&Trade { resting, incoming: number, price, quantity });
         }
         Ok(())

@@ -134,7 +134,8 @@ pub(super) fn trade(caller: &Caller, seen: &Mutex<Seen>) {
     };
     let bid = r#"{"symbol":"GLOBX","side":"BUY","quantity":"1","price":"110.00"}"#;
     let Some(order) = call("POST", "/v1/order", bid) else { return };
-    let (id, sent) = (order.json["orderId"].as_str().unwrap_or_default(), Instant::now());
+    let id = order.json["orderId"].as_str().unwrap_or_default();
+    let sent = Instant::now();
     let took = call("DELETE", &format!("/v1/order/{id}"), "").map(|_| nanos_since(sent));
     lock(seen).cancels.extend(took);
 }

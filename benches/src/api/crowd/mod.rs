@@ -63,7 +63,8 @@ struct Crowd {
 
 pub(super) fn measure(count: u32, seconds: u32, durability: Durability) -> Result<Report, Error> {
     // The server keeps a sixteenth for requests.
-    let (files, needed) = (raise_file_limit()?, u64::from(count + count / 16 + 256));
+    let files = raise_file_limit()?;
+    let needed = u64::from(count + count / 16 + 256);
     if files < needed {
         let why = format!("a process may open {files} files, and this crowd needs {needed}");
         return Err(io::Error::other(why + "; raise ulimit -Hn, or lower --crowd").into());
@@ -90,7 +91,8 @@ pub(super) fn measure(count: u32, seconds: u32, durability: Durability) -> Resul
         "trading",
         |_| count,
         |site| {
-            let (mut broker, began) = (site.log_in("BETA01")?, Instant::now());
+            let mut broker = site.log_in("BETA01")?;
+            let began = Instant::now();
             while began.elapsed().as_secs() < seconds.into() {
                 site.enter(&mut broker, order(Side::Buy, 2, BUSY, "25.00"))?;
                 site.enter(&mut broker, order(Side::Sell, 1, BUSY, "25.00"))?;
@@ -125,8 +127,11 @@ impl Crowd {
     ) -> io::Result<()> {
         let Self { count, site, trader, seen, phases } = self;
         thread::sleep(REST);
-        let (node, first) = (site.venue.id(1), site.venue.companion(1, Program::Api));
-        let (mut before, began, mut memory_kib) = (cpu_ms(first), Instant::now(), 0);
+        let node = site.venue.id(1);
+        let first = site.venue.companion(1, Program::Api);
+        let mut before = cpu_ms(first);
+        let began = Instant::now();
+        let mut memory_kib = 0;
         let mut api = first;
         {
             let seen = &mut *lock(seen);
@@ -158,7 +163,8 @@ impl Crowd {
         let Seen { book_ages: [arrived, shown], cancels, troubles, .. } = seen;
         let [book_age, shown_age, cancels] =
             [arrived, shown, cancels].map(|it| (!it.is_empty()).then(|| Latency::of(&it)));
-        let (took_ms, memory_mb) = (nanos_since(began) / 1_000_000, memory_kib * 1_024 / 1_000_000);
+        let took_ms = nanos_since(began) / 1_000_000;
+        let memory_mb = memory_kib * 1_024 / 1_000_000;
         phases.push(Phase {
             name,
             took_ms,

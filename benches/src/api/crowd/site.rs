@@ -43,7 +43,8 @@ fn market(size: u32) -> Result<String, std::fmt::Error> {
     for index in 0..size {
         let held: Vec<_> = (index..index + POSITIONS).map(|it| symbol(it) + " = 1000").collect();
         let terms = "firm = 'ALFA'\nstatus = 'approved'\ncash = { USD = '100000.00' }";
-        let (number, held) = (FIRST_ACCOUNT + index, held.join(", "));
+        let number = FIRST_ACCOUNT + index;
+        let held = held.join(", ");
         writeln!(text, "[[account]]\nnumber = {number}\n{terms}\nshares = {{ {held} }}")?;
     }
     Ok(text)
@@ -55,10 +56,12 @@ impl CrowdVenue {
         let (folder, plan) = small_venue(Program::Api, &ports, durability)?;
         let mut venue = Venue::try_prepare(&plan.only(&Program::ALL))?;
         venue.open(1, &[])?;
-        let (path, mut customers) = (venue.path("keys.toml"), Vec::new());
+        let path = venue.path("keys.toml");
+        let mut customers = Vec::new();
         let mut keys = File::options().write(true).create_new(true).mode(0o600).open(&path)?;
         for account in FIRST_ACCOUNT..FIRST_ACCOUNT + size {
-            let (id, secret) = (format!("{account:016x}"), format!("{:064x}", fastrand::u128(..)));
+            let id = format!("{account:016x}");
+            let secret = format!("{:064x}", fastrand::u128(..));
             let key = format!("id = '{id}'\nsecret = '{secret}'\naccount = {account}");
             writeln!(keys, "[[key]]\n{key}\nscopes = ['read', 'trade']")?;
             customers.push(Caller::new(venue.public(Endpoint::Api), Some((id, secret))));

@@ -42,11 +42,13 @@ pub(super) fn requests(workload: &Workload) -> Vec<Request> {
 
 fn message(operation: &Operation, number: UserRefNum, original: UserRefNum) -> Vec<u8> {
     let &Operation { kind, side, instrument, price, quantity, executed, .. } = operation;
-    let (price, options) = (Price(price), Options::default());
+    let price = Price(price);
+    let options = Options::default();
     match kind {
         Kind::Enter => {
             let side = if side == BookSide::Bids { Side::Buy } else { Side::Sell };
-            let (quantity, symbol) = (Quantity(quantity), symbol(instrument));
+            let quantity = Quantity(quantity);
+            let symbol = symbol(instrument);
             let enter = Enter::new(number, side, quantity, symbol, price, TimeInForce::Day);
             let mut bytes = [0; ENTER_BYTES_MAX];
             let length = enter.emit(&options, &mut bytes);

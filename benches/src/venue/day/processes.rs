@@ -91,7 +91,8 @@ impl Processes {
             .into_iter()
             .chain(own.map(|it| (it.0.to_owned(), it.1)));
         let begin = |(name, id)| {
-            let (cpu_ns, written_bytes) = (cpu_ns(id), written_bytes(id));
+            let cpu_ns = cpu_ns(id);
+            let written_bytes = written_bytes(id);
             let measured = Measured { cpu_ns, written_bytes, ..Measured::default() };
             (name, Process { id, measured, ..Process::default() })
         };

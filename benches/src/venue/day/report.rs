@@ -69,7 +69,8 @@ impl Day {
 
     pub(super) fn outcome(self, venue: &VenueOptions, flow: OrderFlow, host: &Host) -> Outcome {
         let Self { orders, cancels, feed_messages, .. } = self;
-        let (seconds, mut figures) = (self.trading.as_secs_f64(), Figures::new());
+        let seconds = self.trading.as_secs_f64();
+        let mut figures = Figures::new();
         let rate = (float(orders) / seconds).round();
         let mut json = json!({
             "host": host, "orders": orders, "cancels": cancels, "feed_messages": feed_messages,

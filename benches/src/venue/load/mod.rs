@@ -277,7 +277,8 @@ impl<N: Network> Market<'_, N> {
         if let Some(why) = calls::lacks_counting() {
             return Ok(writeln!(text, "Its system calls are unknown: {why}.")?);
         }
-        let (thread, folder) = (order_thread(self.venue.id(1))?, self.venue.folder.to_path_buf());
+        let thread = order_thread(self.venue.id(1))?;
+        let folder = self.venue.folder.to_path_buf();
         let mut period = Period::new(load, Duration::ZERO, TIMEOUT);
         period.has_singles = self.has_singles;
         let (held, calls) = self.brokers.hold(&period, || {
@@ -302,7 +303,8 @@ impl<N: Network> Market<'_, N> {
         let mut full = self.step(HeldLoad::Full, seconds.min(TRIAL_SECONDS))?;
         // At full load, latencies would only measure the length of the queue.
         full.held.times.clear();
-        let (rate_full, mut tried) = (full.held.per_second.unwrap_or(0), Vec::new());
+        let rate_full = full.held.per_second.unwrap_or(0);
+        let mut tried = Vec::new();
         report.add("full_load", HeldLoad::Full, full)?;
         let found = search(rate_full, seconds, |rate, seconds| {
             let step = self.step(HeldLoad::Trial(rate), seconds)?;

@@ -83,14 +83,17 @@ impl Import {
         let own = country.map(|country| if country == Country::Us { "USD" } else { "KRW" });
         let currency = options.currency.as_deref().or(own);
         let price_decimals = decimals_of(ticks[0].1);
-        let (companies, notes) = (Vec::new(), Vec::new());
+        let companies = Vec::new();
+        let notes = Vec::new();
         let mut import = Self { country, ticks, price_decimals, companies, notes };
-        let (mut seen, mut invalid) = (BTreeMap::new(), Vec::new());
+        let mut seen = BTreeMap::new();
+        let mut invalid = Vec::new();
         for table in tables {
             // A missing column is one problem, so the rows are checked with a stand-in for it.
             let mut lacks =
                 |what: &str| problems.push(format!("{}: has no column of {what}", table.name));
-            let (mark, has_prices) = (import.mark(table, options), table.has(Column::Price));
+            let mark = import.mark(table, options);
+            let has_prices = table.has(Column::Price);
             let mut reading = Reading { mark, currency, price, has_prices };
             if price.is_none() && !has_prices {
                 lacks(
@@ -169,7 +172,8 @@ impl Import {
         let round_lot = cells.parse("round lot", Column::RoundLot, |text| shares(text, lot));
         let category = cells.parse("market category", Column::Category, category);
         let is_test = cells.parse("test issue", Column::Test, flag);
-        let (price, name) = (price?, row.get(Column::Name));
+        let price = price?;
+        let name = row.get(Column::Name);
         let company = Company {
             symbol: symbol?,
             name: name[..name.floor_char_boundary(NAME_BYTES_MAX)].trim_end().to_owned(),
@@ -189,7 +193,8 @@ impl Import {
             self.notes.push(format!("{place}: the name was cut to {NAME_BYTES_MAX} bytes"));
         }
         if company.price != price {
-            let (was, is) = (show(price), show(company.price));
+            let was = show(price);
+            let is = show(company.price);
             self.notes.push(format!("{place}: price {was} was rounded to the tick {is}"));
         }
         Some(company)
@@ -219,7 +224,8 @@ impl Import {
         };
         let price = Some(price).filter(|&price| price > 0).or(reading.price);
         let price = price.ok_or("is missing: --price gives one to such rows")?;
-        let (most, tick) = (highest(self.price_decimals), show(self.ticks[0].1));
+        let most = highest(self.price_decimals);
+        let tick = show(self.ticks[0].1);
         if price > most || self.nearest_tick(price) > most {
             let most = show(most);
             return Err(format!(

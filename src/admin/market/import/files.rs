@@ -18,7 +18,8 @@ fn capacity(import: &Import) -> usize {
 
 /// The settings that the market needs of a node, in words.
 pub(super) fn needs(import: &Import) -> String {
-    let (instruments, decimals) = (capacity(import), import.price_decimals);
+    let instruments = capacity(import);
+    let decimals = import.price_decimals;
     format!("capacity.instruments = {instruments} and feed.price_decimals = {decimals}")
 }
 
@@ -26,7 +27,8 @@ pub(super) fn needs(import: &Import) -> String {
 /// file: a node that found the logs of another import would serve that market.
 pub(super) fn node(import: &Import, name: &str) -> String {
     let name = name.replace(|c: char| c.is_control() || matches!(c, '"' | '\\'), "_");
-    let (instruments, decimals) = (capacity(import), import.price_decimals);
+    let instruments = capacity(import);
+    let decimals = import.price_decimals;
     format!(
         r#"# A node on the loopback interface, sized by `rialto market import`.
 

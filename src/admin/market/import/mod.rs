@@ -120,7 +120,8 @@ fn convert(
     listings: impl IntoIterator<Item = (String, Result<Vec<u8>, String>)>,
     options: &Options,
 ) -> Result<Import, Vec<String>> {
-    let (mut tables, mut problems) = (Vec::new(), Vec::new());
+    let mut tables = Vec::new();
+    let mut problems = Vec::new();
     for (name, bytes) in listings {
         match bytes.and_then(unpack).and_then(|bytes| Table::read(&name, &bytes, options)) {
             Ok(table) => tables.push(table),

@@ -113,8 +113,8 @@ impl Repairer {
             while let Err(damage) = segment.scan(end, is_on_disk)
                 && is_wanted()
             {
-                let (position, place) =
-                    (segment.reached(), format!("{kind} {}", segment.reached()));
+                let position = segment.reached();
+                let place = format!("{kind} {}", segment.reached());
                 // Long damage takes many patches, and counts once.
                 let is_new = patched != Some(position);
                 if is_new && !self.record.may_repair(&place) {

@@ -163,7 +163,8 @@ impl HotSegments {
         let new_path = path.with_file_name(HotRange::file_name(self.token, number));
         fs::rename(path, &new_path).ok()?;
         for step in self.log.steps(number, pace) {
-            let (offset, bytes) = (super::to_usize(step.start), step.end - step.start);
+            let offset = super::to_usize(step.start);
+            let bytes = step.end - step.start;
             let first = segment.map.as_mut_ptr().wrapping_add(offset);
             // No slice of the mapping exists: this is its only owner in this process, and the
             // exclusive lock shows that no other process maps the file (rule 5).

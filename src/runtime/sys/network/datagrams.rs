@@ -206,7 +206,8 @@ pub(super) fn set_option(
 /// An error of the operating system.
 pub fn dropped(socket: &UdpSocket) -> io::Result<u32> {
     const DROPS: usize = libc::SK_MEMINFO_DROPS as usize;
-    let (mut values, mut size) = ([0_u32; DROPS + 1], c_size_of::<[u32; DROPS + 1]>());
+    let mut values = [0_u32; DROPS + 1];
+    let mut size = c_size_of::<[u32; DROPS + 1]>();
     let socket = socket.as_raw_fd();
     let pointer = values.as_mut_ptr().cast();
     // SAFETY: the descriptor is open, since it is borrowed. The kernel writes at most `size` bytes

@@ -380,7 +380,8 @@ impl AuditLog {
     /// # Errors
     /// [`DeskError::Unknown`].
     pub(crate) fn case(&self, number: u64) -> Result<Case, DeskError> {
-        let (mut case, mut count) = (None, 0);
+        let mut case = None;
+        let mut count = 0;
         let mut query = || {
             let sql = "SELECT time, event, person, step, request, text, data FROM audit WHERE \
                        action = ?1 ORDER BY entry";

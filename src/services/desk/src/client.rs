@@ -304,7 +304,8 @@ fn secret_in(text: &str) -> Result<String, &'static str> {
 
 fn applicant(text: &mut String, item: &Applicant) {
     let Applicant { application, time, state, erased, personal, warnings } = item;
-    let (time, erased) = (timestamp(*time), if *erased { ", erased" } else { "" });
+    let time = timestamp(*time);
+    let erased = if *erased { ", erased" } else { "" };
     let _infallible = writeln!(text, "application {application}  {time}  {state}{erased}");
     for warning in warnings {
         let _infallible = writeln!(text, "  WARNING: {}", escape(warning));
@@ -318,7 +319,8 @@ fn applicant(text: &mut String, item: &Applicant) {
 
 fn case(text: &mut String, item: &Case) {
     let Case { number, time, state, proposed_by, reason, .. } = item;
-    let (by, reason) = (escape(proposed_by), escape(reason));
+    let by = escape(proposed_by);
+    let reason = escape(reason);
     let _infallible = writeln!(
         text,
         "action {number}  {}  {state}\n  proposed by {by}: {reason}",
@@ -339,7 +341,9 @@ fn case(text: &mut String, item: &Case) {
         let _infallible = writeln!(text, "  {}", escape(&action));
     }
     for step in &item.steps {
-        let (what, state, request) = (escape_lines(&step.text), escape(&step.state), step.request);
+        let what = escape_lines(&step.text);
+        let state = escape(&step.state);
+        let request = step.request;
         let request = if request == 0 { String::new() } else { format!(", request {request}") };
         let _infallible = writeln!(text, "  {what}\n    {state}{request}");
     }

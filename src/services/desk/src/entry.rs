@@ -25,7 +25,9 @@ pub(crate) struct Entry {
 
 impl Entry {
     pub(crate) fn new((action, event, person): (u64, Event, &str), text: &str) -> Self {
-        let (event, person, text) = (event.name().to_owned(), person.to_owned(), text.to_owned());
+        let event = event.name().to_owned();
+        let person = person.to_owned();
+        let text = text.to_owned();
         Self { time: real_time().0, action, event, person, text, ..Self::default() }
     }
 

@@ -308,7 +308,8 @@ impl Desk {
         let mut case = [case.clone()];
         self.show_reasons(&mut case);
         self.with_people(move |people| {
-            let (decided_by, reason) = (&*case[0].proposed_by, &*case[0].reason);
+            let decided_by = &*case[0].proposed_by;
+            let reason = &*case[0].reason;
             let decision = Decision { decision, account, decided_by, reason };
             people.decide(application, &decision, real_time())
         })

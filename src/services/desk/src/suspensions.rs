@@ -92,7 +92,8 @@ fn define(known: &AccountDefined, is_on: bool) -> Prepared {
 }
 
 fn describe(known: &AccountDefined, is_on: bool) -> String {
-    let (account, firm) = (known.account, known.firm);
+    let account = known.account;
+    let firm = known.firm;
     if is_on {
         format!("suspend account {account} of {firm}, and cancel its orders")
     } else {

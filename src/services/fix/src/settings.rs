@@ -114,7 +114,8 @@ pub(crate) fn of_venue(sessions: &[FixSession]) -> Result<Vec<(Settings, Policy)
 }
 
 fn check_all(entries: Vec<Entry>) -> Result<Vec<(Settings, Policy)>, String> {
-    let (mut comp_ids, mut ports) = (HashSet::new(), HashSet::new());
+    let mut comp_ids = HashSet::new();
+    let mut ports = HashSet::new();
     let mut sessions = Vec::new();
     for entry in entries {
         let (settings, policy) = entry.check()?;

@@ -82,7 +82,9 @@ pub(crate) fn run(host: &Host, args: &C2cArgs) -> Result<u8, HwError> {
 
 /// Measures a pair: one thread writes a counter, the other one answers with the same number.
 fn measure(from: u32, to: u32) -> Result<u64, HwError> {
-    let (there, back, both) = (Line::default(), Line::default(), Barrier::new(2));
+    let there = Line::default();
+    let back = Line::default();
+    let both = Barrier::new(2);
     thread::scope(|scope| {
         let answering = scope.spawn(|| {
             let pinned = pin(to);
@@ -101,7 +103,9 @@ fn measure(from: u32, to: u32) -> Result<u64, HwError> {
         });
         let pinned = pin(from);
         both.wait();
-        let (start, mut samples, mut round) = (Instant::now(), Vec::with_capacity(SAMPLES), 0);
+        let start = Instant::now();
+        let mut samples = Vec::with_capacity(SAMPLES);
+        let mut round = 0;
         while samples.len() < SAMPLES && (samples.is_empty() || start.elapsed() < PAIR_MAX) {
             let begun = Instant::now();
             for _ in 0..ROUNDS {

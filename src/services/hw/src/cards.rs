@@ -156,7 +156,8 @@ fn probe(host: &Host, name: &str, config: Option<&Path>) -> Result<Verdict, HwEr
         return Err(BindError::NoDevice(name.to_owned()).into());
     };
     target.dpdk = vec![address.clone()];
-    let (card, ports) = (&target.nics[0], target.node.ports());
+    let card = &target.nics[0];
+    let ports = target.node.ports();
     let needs = NEEDS.iter().filter_map(|id| checks::all().find(|check| check.id == *id));
     let judged: Vec<_> = needs.map(|check| check.judge(host, &target)).collect();
     say(report::table(&target, &judged));

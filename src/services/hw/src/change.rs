@@ -141,7 +141,8 @@ impl Change {
         let first = commands.next().unwrap_or_default();
         commands.fold(first, |all, command| {
             let mut words = command.rsplitn(3, ' ');
-            let (value, parameter) = (words.next(), words.next());
+            let value = words.next();
+            let parameter = words.next();
             format!("{all} {} {}", parameter.unwrap_or_default(), value.unwrap_or_default())
         })
     }

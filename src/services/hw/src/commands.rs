@@ -239,7 +239,8 @@ pub(crate) fn apply(host: &Host, args: &ApplyArgs) -> Result<u8, HwError> {
     }
     // Locks before it reads the settings, so that no other apply changes them in between.
     let mut journal = args.journal.open(host)?;
-    let (mut tried, mut failed) = (0, 0);
+    let mut tried = 0;
+    let mut failed = 0;
     let mut make = |steps: &[Step]| {
         tried += steps.len();
         apply::apply(host, &mut journal, steps, |step, outcome| {

@@ -71,7 +71,8 @@ impl Guards {
                 );
             }
             if self.peers.iter().any(|peer| self.way_to(*peer) == Some(interface)) {
-                let (own, peer) = (address(2), address(3));
+                let own = address(2);
+                let peer = address(3);
                 let _ =
                     write!(sessions, "\n   {number}: {own:08X}:0016 {peer:08X}:C000 {ESTABLISHED}");
             }
@@ -181,7 +182,8 @@ fn route_6(line: &str) -> Option<Route> {
     let number = |text| u32::from_str_radix(text, 16).ok();
     let network = IpAddr::V6(Ipv6Addr::from_bits(u128::from_str_radix(network, 16).ok()?));
     let is_way = number(flags)? & (UP | REJECT) == UP && interface != "lo";
-    let (bits, metric) = (number(bits)?, number(metric)?);
+    let bits = number(bits)?;
+    let metric = number(metric)?;
     is_way.then(|| Route { interface: interface.to_owned(), network, bits, metric })
 }
 
@@ -189,7 +191,9 @@ fn route_6(line: &str) -> Option<Route> {
 /// to this host.
 fn ssh_peer(line: &str) -> Option<IpAddr> {
     let mut fields = line.split_whitespace().skip(1);
-    let (local, remote, state) = (fields.next()?, fields.next()?, fields.next()?);
+    let local = fields.next()?;
+    let remote = fields.next()?;
+    let state = fields.next()?;
     let port = u16::from_str_radix(local.split_once(':')?.1, 16).ok()?;
     let address = remote.split_once(':')?.0;
     if port != SSH_PORT || state != ESTABLISHED {

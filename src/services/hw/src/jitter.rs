@@ -133,7 +133,8 @@ fn distribution(gaps: &Histogram<u64>) -> String {
     let mut count = 0;
     for step in gaps.iter_quantiles(STEPS) {
         count += step.count_since_last_iteration();
-        let (value, share) = (micros(step.value_iterated_to()), step.quantile_iterated_to());
+        let value = micros(step.value_iterated_to());
+        let share = step.quantile_iterated_to();
         let _ = write!(text, "{value:>12} {share:.12} {count:>10}");
         // The last line is 100 %, which has no such value.
         let _ = match 1.0 / (1.0 - share) {

@@ -112,7 +112,9 @@ impl State {
 
     /// Parses the complete records. Also returns their length in bytes.
     fn parse(path: &Path, text: &str, boot: &str) -> Result<(Self, usize), JournalError> {
-        let (mut state, mut length, mut is_here) = (Self::default(), 0, false);
+        let mut state = Self::default();
+        let mut length = 0;
+        let mut is_here = false;
         for (index, line) in text.split_inclusive('\n').enumerate() {
             // An incomplete last record.
             if !line.ends_with('\n') {
@@ -191,7 +193,8 @@ impl Journal {
             self.append(Record::Boot(self.boot.clone()))?;
             self.expect_at_boot(&parameters)?;
         }
-        let (before, after) = (before.to_owned(), after.to_owned());
+        let before = before.to_owned();
+        let after = after.to_owned();
         self.append(Record::Change { place: place.clone(), before, after })
     }
 

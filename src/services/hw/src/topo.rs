@@ -158,7 +158,8 @@ impl Node {
         for cache in &self.caches {
             let cpus: Cpus = cache.parse().unwrap_or_default();
             let _ = write!(text, "  cache {cache}");
-            let (chosen, spared) = (cpus.common(&target.cores), cpus.common(&target.spared()));
+            let chosen = cpus.common(&target.cores);
+            let spared = cpus.common(&target.spared());
             let idle = spared.without(&chosen);
             if !chosen.is_empty() {
                 let _ = write!(text, ": {chosen} for the node");

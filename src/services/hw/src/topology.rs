@@ -46,7 +46,8 @@ impl Topology {
         if nodes.is_empty() {
             nodes.insert(0, online.clone());
         }
-        let (mut cores, mut caches) = (BTreeMap::new(), BTreeMap::new());
+        let mut cores = BTreeMap::new();
+        let mut caches = BTreeMap::new();
         for cpu in online.iter() {
             let alone = || Cpus::from_iter([cpu]);
             let siblings = list(&format!("{CPU}/cpu{cpu}/topology/thread_siblings_list"));

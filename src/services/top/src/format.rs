@@ -8,7 +8,8 @@ pub(crate) fn bytes(number: u64) -> String {
     let units = ["B", "KiB", "MiB", "GiB", "TiB"];
     let index = units.len().min(1 + (number.max(1).ilog2() / 10) as usize) - 1;
     let unit = 1_u64 << (10 * index);
-    let (whole, tenth) = (number / unit, number % unit * 10 / unit);
+    let whole = number / unit;
+    let tenth = number % unit * 10 / unit;
     if index > 0 && whole < 100 {
         format!("{whole}.{tenth} {}", units[index])
     } else {

@@ -102,7 +102,8 @@ impl Market {
         let lacks = Some("reading the event log".to_owned());
         let state = State { lacks, is_reading: true, ..State::default() };
         let market = Self { state: Arc::new(Mutex::new(state)), stop: Arc::default() };
-        let (state, stop) = (Arc::clone(&market.state), Arc::clone(&market.stop));
+        let state = Arc::clone(&market.state);
+        let stop = Arc::clone(&market.stop);
         let logs = logs.to_owned();
         thread::Builder::new()
             .name("market".to_owned())
@@ -162,7 +163,8 @@ fn follow(
         let applied = follower.follow_records(FRAMES_MAX, |event, header, record, time| {
             activity.apply(event, header, record.sequence, time);
         })?;
-        let (at, end) = (follower.events().position(), follower.events().committed());
+        let at = follower.events().position();
+        let end = follower.events().committed();
         freshness.note(at, end);
         if applied < FRAMES_MAX {
             *is_reading = false;

@@ -54,7 +54,8 @@ const REFUSAL_CHARS_MAX: usize = 500;
 /// Joins the venue.
 pub(crate) fn run(Args { address, token, place }: &Args) -> Result<(), Failure> {
     let token = Token::read(token)?;
-    let (host, own) = (token.host, *token.address.ip());
+    let host = token.host;
+    let own = *token.address.ip();
     let unfinished = place.data().join(UNFINISHED);
     let earlier = fs::read(&unfinished).ok().and_then(|key| key.try_into().ok()).map(JoinKey);
     check_place(place, &token, earlier.is_some())?;

@@ -124,7 +124,8 @@ fn add_venue(path: &Path, config: &Config, is_dry: bool) -> Result<(), Failure> 
 /// never a directory with the node's own files. It would miss a revocation in such a keys file.
 fn check_confinement(path: &Path, config: &Config) -> Result<(), Failure> {
     let real = |path: &Path| path.canonicalize().unwrap_or_else(|_| path.to_owned());
-    let (companions, control) = (config.companions(), config.control());
+    let companions = config.companions();
+    let control = config.control();
     let own = [path, &control.directory, &control.cluster_key_file, &config.logs().directory];
     let words = companions.api.iter().flatten().flat_map(|word| word.splitn(2, '='));
     let words: Vec<_> = words.collect();

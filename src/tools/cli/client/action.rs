@@ -153,7 +153,8 @@ pub(super) fn parse(line: &str) -> Result<Action, ActionError> {
         }
         ["modify", order, side, quantity] => {
             let side = side_of(side).ok_or_else(unknown)?;
-            let (order, quantity) = (reference(order)?, shares(quantity)?);
+            let order = reference(order)?;
+            let quantity = shares(quantity)?;
             return Ok(Action::Modify { order, side, quantity });
         }
         ["replace", order, quantity, terms @ ..] => {
@@ -166,7 +167,8 @@ pub(super) fn parse(line: &str) -> Result<Action, ActionError> {
                 [price] => Some(limit(price)?),
                 _ => return Err(unknown()),
             };
-            let (order, quantity) = (reference(order)?, shares(quantity)?);
+            let order = reference(order)?;
+            let quantity = shares(quantity)?;
             return Ok(Action::Replace { order, quantity, limit, client_order_id });
         }
         ["cancel", order] => return cancel(order, "0"),

@@ -20,8 +20,10 @@ const PORT_SAMPLE_TIME: Duration = Duration::from_millis(1_500);
 
 /// Listens for a second, through the kernel and at the node's DPDK port.
 pub(super) fn other_senders(config: &Config) -> Option<Finding> {
-    let (venue, service) = (config.venue()?, config.service()?);
-    let (group, source) = (service.feed.group, service.feed.source);
+    let venue = config.venue()?;
+    let service = config.service()?;
+    let group = service.feed.group;
+    let source = service.feed.source;
     let mut own = vec![source, venue.host_address, *service.order_entry.listen.ip()];
     own.extend(venue.address);
     own.extend(config.network().feed.as_ref().map(|feed| feed.address));

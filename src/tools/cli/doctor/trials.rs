@@ -79,7 +79,8 @@ pub(super) fn hosts(config: &Config, tries_link: bool) -> Vec<Finding> {
 }
 
 fn host(config: &Config, peer: &PeerState, tries_link: bool) -> Option<Finding> {
-    let (host, question) = (peer.host, Question::Failover);
+    let host = peer.host;
+    let question = Question::Failover;
     let warning = |check, text, remedy| Finding {
         check,
         question,

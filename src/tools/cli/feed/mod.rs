@@ -337,7 +337,8 @@ fn show(message: &[u8], decimals: u8) -> String {
         Ok(Message::Other(kind)) => return format!("message of type {}", char::from(kind)),
         Ok(Message::SystemEvent(m)) => (m.header, format!("system    {}", char::from(m.code))),
         Ok(Message::StockDirectory(m)) => {
-            let (locate, lot) = (m.header.locate, m.round_lot_size);
+            let locate = m.header.locate;
+            let lot = m.round_lot_size;
             (m.header, format!("directory {} locate {locate} lot {lot}", m.symbol))
         }
         Ok(Message::TradingAction(m)) => {
@@ -352,7 +353,9 @@ fn show(message: &[u8], decimals: u8) -> String {
             (m.header, format!("short     {} {rule}", m.symbol))
         }
         Ok(Message::OrderExecuted(m)) => {
-            let (order, shares, number) = (m.order_ref, m.shares, m.match_number);
+            let order = m.order_ref;
+            let shares = m.shares;
+            let number = m.match_number;
             (m.header, format!("executed  order {order} {shares} match {number}"))
         }
         Ok(Message::OrderCancel(m)) => {
@@ -360,28 +363,39 @@ fn show(message: &[u8], decimals: u8) -> String {
         }
         Ok(Message::OrderReplace(m)) => {
             let at = price(m.price.get());
-            let (original, order, shares) = (m.original, m.order_ref, m.shares);
+            let original = m.original;
+            let order = m.order_ref;
+            let shares = m.shares;
             (m.header, format!("replace   order {original} by {order} {shares} at {at}"))
         }
         Ok(Message::Trade(m)) => {
-            let (shares, symbol, number) = (m.shares, m.symbol, m.match_number);
+            let shares = m.shares;
+            let symbol = m.symbol;
+            let number = m.match_number;
             let at = price(m.price.get());
             (m.header, format!("trade     {shares} {symbol} at {at} match {number}"))
         }
         Ok(Message::OrderExecutedWithPrice(m)) => {
             let at = price(m.price.get());
-            let (order, shares, number) = (m.order_ref, m.shares, m.match_number);
+            let order = m.order_ref;
+            let shares = m.shares;
+            let number = m.match_number;
             (m.header, format!("executed  order {order} {shares} at {at} match {number}"))
         }
         Ok(Message::BrokenTrade(m)) => (m.header, format!("broken    match {}", m.match_number)),
         Ok(Message::CrossTrade(m)) => {
             let at = price(m.price.get());
-            let (shares, symbol, cross) = (m.shares, m.symbol, char::from(m.cross));
+            let shares = m.shares;
+            let symbol = m.symbol;
+            let cross = char::from(m.cross);
             (m.header, format!("cross     {cross} {shares} {symbol} at {at}"))
         }
         Ok(Message::Imbalance(m)) => {
-            let (near, far) = (price(m.near.get()), price(m.far.get()));
-            let (paired, imbalance, symbol) = (m.paired, m.imbalance, m.symbol);
+            let near = price(m.near.get());
+            let far = price(m.far.get());
+            let paired = m.paired;
+            let imbalance = m.imbalance;
+            let symbol = m.symbol;
             let side = char::from(m.direction);
             let shares = format!("{paired} paired {imbalance} left {side}");
             (m.header, format!("indicated {symbol} {shares} near {near} far {far}"))

@@ -249,7 +249,8 @@ fn as_json(survey: &Survey, past: Option<Past>) -> Value {
             "used_bytes": segment.used_bytes,
         })
     });
-    let (first, last) = (survey.first.as_ref(), survey.last.as_ref());
+    let first = survey.first.as_ref();
+    let last = survey.last.as_ref();
     let torn = survey.torn.as_ref().map(|torn| {
         let damage = torn.damage.to_string();
         json!({"position": torn.position.0, "bytes": torn.bytes, "damage": damage})

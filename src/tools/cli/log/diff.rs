@@ -44,7 +44,8 @@ enum Verdict {
 impl Verdict {
     /// The result if only one log has another frame, `more`.
     const fn beginning(first_is_longer: bool, more: &Frame<'_>) -> Self {
-        let (sequence, position) = (more.header.first_sequence, more.header.start);
+        let sequence = more.header.first_sequence;
+        let position = more.header.start;
         Self::Beginning { first_is_longer, sequence, position }
     }
 }
@@ -72,7 +73,8 @@ fn compare(args: &Args) -> Result<Verdict, CliError> {
     if kind != second.kind() {
         return Err(LogError::Incomparable(kind, second.kind()).into());
     }
-    let (mut frames, mut end) = (0, Position::FIRST);
+    let mut frames = 0;
+    let mut end = Position::FIRST;
     loop {
         let (one, other) = match (first.next()?, second.next()?) {
             (Some(one), Some(other)) => (one, other),
@@ -91,7 +93,8 @@ fn compare(args: &Args) -> Result<Verdict, CliError> {
 }
 
 fn words(args: &Args, verdict: &Verdict) -> String {
-    let (first, second) = (args.first.display(), args.second.display());
+    let first = args.first.display();
+    let second = args.second.display();
     match verdict {
         Verdict::Same { frames, records, end } => {
             format!("equal: {frames} frames, {records} records, up to position {end}")

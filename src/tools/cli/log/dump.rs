@@ -46,7 +46,8 @@ fn passes_time(content: &Content<'_>) -> bool {
 fn write(record: &LogRecord<'_>, content: &Content<'_>, out: &mut impl Write) -> io::Result<()> {
     let LogRecord { header, sequence, position, .. } = record;
     write!(out, "{sequence} {} {position} {}", header.time, content.name())?;
-    let (mut written, mut before) = (Ok(()), " { ");
+    let mut written = Ok(());
+    let mut before = " { ";
     let mut show = |field: Field<'_>| {
         let value = field.value();
         if value != Value::Silent && !content.explains(&field) && written.is_ok() {

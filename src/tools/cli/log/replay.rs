@@ -119,10 +119,13 @@ fn replay(directory: &Path, events: Option<&Path>, to: Option<u64>) -> Result<Re
     let limits = limits.ok_or_else(|| LogError::from(NoLimits(directory.to_owned())))?;
     let mut engine = Engine::new(&limits, index_seed()?);
 
-    let (start, cpu_start) = (Instant::now(), thread_cpu_time());
+    let start = Instant::now();
+    let cpu_start = thread_cpu_time();
     let confirmed = Confirmed::default();
     let mut sink = Compare { originals: events, is_cut: false, commands: (0, 0), confirmed };
-    let (mut count, mut frames, mut time) = (0, 0, Nanos::ZERO);
+    let mut count = 0;
+    let mut frames = 0;
+    let mut time = Nanos::ZERO;
     while let Some(frame) = commands.next()? {
         let Some((header, payload)) = up_to(&frame, to) else { break };
         sink.is_cut = header.count < frame.header.count;
@@ -131,7 +134,8 @@ fn replay(directory: &Path, events: Option<&Path>, to: Option<u64>) -> Result<Re
         engine.apply(&header, payload, &mut sink).map_err(apply_error)?;
         (count, frames, time) = (count + u64::from(header.count), frames + 1, header.time);
     }
-    let (elapsed, cpu_time) = (start.elapsed(), thread_cpu_time().since(cpu_start));
+    let elapsed = start.elapsed();
+    let cpu_time = thread_cpu_time().since(cpu_start);
     let confirmed = sink.confirmed;
     let compared = sink.originals.map(|originals| originals.finish(to.is_none())).transpose()?;
     Ok(Replayed { engine, commands: count, frames, time, elapsed, cpu_time, compared, confirmed })
@@ -250,7 +254,8 @@ fn is_beginning(made: &Frame<'_>, original: &Frame<'_>) -> bool {
 impl Replayed {
     fn text(&self) -> String {
         let Self { engine, commands, frames, time, elapsed, cpu_time, compared, confirmed } = self;
-        let (events, end) = (engine.chain().next_sequence - 1, engine.chain().end);
+        let events = engine.chain().next_sequence - 1;
+        let end = engine.chain().end;
         let mut lines = vec![
             format!(
                 "commands     {commands} in {frames} frames, to {} UTC",

@@ -80,7 +80,8 @@ pub(super) fn run(directory: &Path, args: &ShadowArgs, to: Option<u64>) -> Resul
 /// changed.
 pub(crate) fn start_shadow(config: &Config) -> Option<StartCompanion> {
     let snapshots = config.snapshots().clone();
-    let (commands, prefaults) = (config.logs().commands(), config.prefaults());
+    let commands = config.logs().commands();
+    let prefaults = config.prefaults();
     let start = move || {
         let mut command = Command::new("/proc/self/exe");
         command.arg0("rialto").args(["log", "replay"]).arg(&commands);

@@ -33,7 +33,8 @@ impl Walk {
         if let Err(lacks_end) = reader.check_has_its_end() {
             eprintln!("warning: {lacks_end}");
         }
-        let (path, end) = (directory.to_owned(), reader.committed());
+        let path = directory.to_owned();
+        let end = reader.committed();
         Ok(Self {
             path,
             reader,

@@ -97,7 +97,8 @@ pub(super) struct Book<'a> {
 
 impl<'a> Book<'a> {
     pub(super) fn new(follower: &'a Follower, instrument: &'a Instrument, depth: usize) -> Self {
-        let (view, id) = (follower.view(), instrument.id());
+        let view = follower.view();
+        let id = instrument.id();
         let levels = |side| view.books().levels(id, side).take(depth).collect();
         Self {
             instrument,
@@ -111,7 +112,8 @@ impl<'a> Book<'a> {
 
     pub(super) fn json(&self) -> Value {
         let Self { instrument, bids, asks, .. } = self;
-        let (id, decimals) = (instrument.id(), instrument.price_decimals());
+        let id = instrument.id();
+        let decimals = instrument.price_decimals();
         let level = |level: &LevelView| {
             json!({
                 "price": price(level.price, decimals),
@@ -153,7 +155,8 @@ impl<'a> Book<'a> {
     }
 
     fn write_day(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let (id, decimals) = (self.instrument.id(), self.instrument.price_decimals());
+        let id = self.instrument.id();
+        let decimals = self.instrument.price_decimals();
         let Some(trades) = self.trades else { return Ok(()) };
         let Some(day) = trades.day(id) else { return writeln!(f, "no trade today") };
         let shown = |at| price(at, decimals);

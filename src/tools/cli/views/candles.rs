@@ -73,7 +73,8 @@ impl Form {
 /// There is no such instrument, the log lacks the days or cannot be read, or standard output cannot
 /// be written. A closed pipe is not an error.
 pub fn run(args: &Args) -> Result<(), CliError> {
-    let (from, to) = (args.from.unwrap_or(Nanos::MAX), args.to.unwrap_or(Nanos::MAX));
+    let from = args.from.unwrap_or(Nanos::MAX);
+    let to = args.to.unwrap_or(Nanos::MAX);
     if args.from.is_some_and(|from| from >= to) {
         return Err(ViewsError::Times { from: moment(from), to: moment(to) }.into());
     }
@@ -82,7 +83,8 @@ pub fn run(args: &Args) -> Result<(), CliError> {
     let follower = follow(&args.node, only(args.symbol, 0, since), false)?;
     check_reach(follower.events(), since)?;
     let instrument = find(&follower, args.symbol)?;
-    let (id, decimals) = (instrument.id(), instrument.price_decimals());
+    let id = instrument.id();
+    let decimals = instrument.price_decimals();
     let Some(trades) = follower.trades() else { return Ok(()) };
     let times = args.from.unwrap_or(Nanos::ZERO)..to;
     let rows: Vec<_> = if args.resolution == Resolution::Day {
@@ -142,7 +144,8 @@ pub(super) fn write(
                 )?;
             }
             Form::Csv => {
-                let (time, value) = (text(iso(time)), value(candle, decimals));
+                let time = text(iso(time));
+                let value = value(candle, decimals);
                 writeln!(out, "{time},{open},{high},{low},{close},{volume},{value},{trades}")?;
             }
             Form::Json => {

@@ -99,9 +99,11 @@ fn only(symbol: Symbol, tape_max: usize, since: Nanos) -> TradeSettings {
 
 /// Finds the instrument with this symbol.
 fn find(follower: &Follower, symbol: Symbol) -> Result<&Instrument, ViewsError> {
-    let (view, events) = (follower.view(), follower.events());
+    let view = follower.view();
+    let events = follower.events();
     if view.day().is_none() {
-        let (path, first) = (events.directory(), events.beginning().next_sequence);
+        let path = events.directory();
+        let first = events.beginning().next_sequence;
         let began = first == 1;
         return Err(if began {
             ViewsError::NoDay(path)

@@ -59,7 +59,8 @@ fn difference(args: &Args) -> io::Result<Option<Difference>> {
     let mut line = 0;
     loop {
         line += 1;
-        let (left, right) = (left.next().transpose()?, right.next().transpose()?);
+        let left = left.next().transpose()?;
+        let right = right.next().transpose()?;
         match (left, right) {
             (None, None) if line == 1 => {
                 return Err(io::Error::other("both files are empty, so neither is a dump"));

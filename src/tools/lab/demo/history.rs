@@ -49,7 +49,8 @@ impl History<'_> {
         secrets: &Path,
     ) -> Result<(), Box<dyn Error + Send + Sync>> {
         let opening = real_time().since(Nanos::from_secs(self.length.as_secs()));
-        let (logs, date) = (config.logs(), Date::of(opening));
+        let logs = config.logs();
+        let date = Date::of(opening);
         let options = Options::new(LogKind::Commands, logs.command_segment_bytes);
         let (mut log, _) = Writer::open(&logs.commands(), options)?;
         let mut put = |time, command: &[Line]| {
@@ -72,7 +73,8 @@ impl History<'_> {
         for command in market.commands(&key, &ports, opening) {
             put(opening, &command)?;
         }
-        let (header, session) = (CommandHeader::internal::<DayStart>(opening), date.session(1));
+        let header = CommandHeader::internal::<DayStart>(opening);
+        let session = date.session(1);
         let day = DayStart {
             header,
             midnight: date.midnight(),
@@ -101,7 +103,8 @@ impl History<'_> {
 
     /// Pairs of orders that trade with each other, so that nothing rests.
     fn orders(&self, opening: Nanos) -> impl Iterator<Item = (Nanos, NewOrder)> {
-        let (walk, mut rng) = (Walk::new(self.seed), Rng::new(self.seed));
+        let walk = Walk::new(self.seed);
+        let mut rng = Rng::new(self.seed);
         let moments =
             (0..).map(|step| INTERVAL * step).take_while(|elapsed| *elapsed < self.length);
         let instruments = || (0..).zip(self.instruments).take(SYMBOLS_MAX);

@@ -68,7 +68,9 @@ pub(super) fn serve(
     command.stdout(Stdio::piped()).process_group(0);
     let (report, is_ready) = channel();
     let start = move || {
-        let (mut child, report, links) = (command.spawn()?, report.clone(), links.clone());
+        let mut child = command.spawn()?;
+        let report = report.clone();
+        let links = links.clone();
         let output = BufReader::new(child.stdout.take().expect("the output is piped"));
         thread::spawn(move || {
             let mut said = output.lines().map_while(Result::ok);

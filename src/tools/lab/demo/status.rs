@@ -90,7 +90,8 @@ const LATENCIES_COLUMNS: usize = 29;
 
 impl Status {
     pub(super) fn new(args: &Args, place: &Place) -> Self {
-        let (brokers, symbols) = (counted(args.brokers, "broker"), counted(args.symbols, "symbol"));
+        let brokers = counted(args.brokers, "broker");
+        let symbols = counted(args.symbols, "symbol");
         Self {
             phase: Phase::Starting,
             link: None,
@@ -273,9 +274,12 @@ impl Status {
             let rows = left.iter().zip(&right);
             rows.map(|(left, right)| pair(&paint(left, BLUE), &paint(right, GOLD))).collect()
         };
-        let (orders, trades) = (rate(&self.orders, "orders/s"), rate(&self.trades, "trades/s"));
-        let (median, p99) = (latency(&self.median, "median"), latency(&self.p99, "p99"));
-        let (rates, latencies) = (format!("{orders}   {trades}"), format!("{median}   {p99}"));
+        let orders = rate(&self.orders, "orders/s");
+        let trades = rate(&self.trades, "trades/s");
+        let median = latency(&self.median, "median");
+        let p99 = latency(&self.p99, "p99");
+        let rates = format!("{orders}   {trades}");
+        let latencies = format!("{median}   {p99}");
         let titles = pair("Order rate", "Round trip of a broker's order");
         if columns < TWO_GRAPHS.0 || height < TWO_GRAPHS.1 {
             vec![Row::Line(rates), Row::Line(format!("Round trip  {latencies}"))]
@@ -316,8 +320,8 @@ impl Status {
             [counts.accepted, counts.rejected_in_all(), feed.recovered].map(count);
         let [median, p99, p999] =
             [500, 990, 999].map(|share| style.bold(&style.time(latencies.nanos(share))));
-        let (symbols, gaps) =
-            (counted(counts.traded.len() as u64, "symbol"), counted(feed.gaps, "gap"));
+        let symbols = counted(counts.traded.len() as u64, "symbol");
+        let gaps = counted(feed.gaps, "gap");
         let (colour, verdict) =
             if books_equal { (GREEN, "equal") } else { (ORANGE, "differ from") };
         let verdict = style.paint("1", Some(colour), verdict);

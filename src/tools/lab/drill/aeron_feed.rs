@@ -85,7 +85,8 @@ impl AeronSubscriber {
 
 /// The sequence number of the feed's last message in an event log.
 fn last_message(events: &Path) -> Result<u64, LabError> {
-    let (mut reader, mut last) = (Reader::open(events)?, 0);
+    let mut reader = Reader::open(events)?;
+    let mut last = 0;
     while let Some(frame) = reader.next_frame()? {
         for record in frame.records() {
             last =

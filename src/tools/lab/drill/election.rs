@@ -66,7 +66,8 @@ impl fmt::Display for Election {
 /// The longest time that a thread took to sleep a millisecond and sync a file, as a voter does.
 fn longest_stall(dir: &Path) -> io::Result<Duration> {
     let mut file = File::create(dir.join("probe"))?;
-    let (started, mut longest) = (Instant::now(), Duration::ZERO);
+    let started = Instant::now();
+    let mut longest = Duration::ZERO;
     while started.elapsed() < PROBE {
         let since = Instant::now();
         thread::sleep(Duration::from_millis(1));

@@ -82,7 +82,9 @@ impl Drill {
         let trading: Vec<_> = brokers
             .iter()
             .map(|broker| {
-                let (broker, stop, back) = (broker.clone(), Arc::clone(&stop), back.clone());
+                let broker = broker.clone();
+                let stop = Arc::clone(&stop);
+                let back = back.clone();
                 thread::spawn(move || broker.trade(&stop, &back))
             })
             .collect();
@@ -111,7 +113,8 @@ impl Drill {
             .into_iter()
             .map(|thread| thread.join().expect("a broker does not panic"))
             .collect::<Result<_, _>>()?;
-        let (mut lost, mut doubled) = (0, 0);
+        let mut lost = 0;
+        let mut doubled = 0;
         for (broker, traded) in brokers.iter().zip(&traded) {
             let told = heard_of(broker)?;
             lost += traded.acknowledged.iter().filter(|number| !told.contains_key(number)).count();

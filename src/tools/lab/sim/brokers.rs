@@ -22,7 +22,8 @@ impl World {
         else {
             return;
         };
-        let (term, mut commands) = (process.replica.served_term(), Vec::new());
+        let term = process.replica.served_term();
+        let mut commands = Vec::new();
         if term == 0 || *paused_until > self.now {
             return;
         }

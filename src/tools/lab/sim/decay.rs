@@ -13,7 +13,8 @@ impl World {
         let any = self.rng.pick(&hosts);
         let victim = self.rng.pick(&[any, self.leader().unwrap_or(any)]);
         for host in &mut self.hosts {
-            let (applied, is_victim) = (host.machine.applied, host.id.host == victim && !self.calm);
+            let applied = host.machine.applied;
+            let is_victim = host.id.host == victim && !self.calm;
             let images = host.images.clone();
             images.note_damage(None);
             let Some(log) = host.node_mut().map(SimNode::log_mut) else { continue };
@@ -46,11 +47,13 @@ impl World {
     /// Puts a follower back to an earlier image of its disk, while the leader and its quorum stay
     /// up. It may have had further incarnations since. Returns whether there was such a follower.
     pub(super) fn restore_old_image(&mut self) -> bool {
-        let (leader, voters) = (self.leader(), &self.operator.voters);
+        let leader = self.leader();
+        let voters = &self.operator.voters;
         let follower = voters.iter().find(|it| Some(**it) != leader && voters.len() > 2);
         let Some(&host) = follower else { return false };
         let (log, file) = self.host(host).files();
-        let (mut disk, images) = ((log.clone(), file.clone()), self.host(host).images.copy());
+        let mut disk = (log.clone(), file.clone());
+        let images = self.host(host).images.copy();
         for _ in 0..self.rng.below(3) {
             self.stop(host);
             self.host_mut(host).loss = Loss::Log;

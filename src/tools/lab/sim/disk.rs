@@ -295,7 +295,8 @@ fn chain_behind(header: &FrameHeader, payload: &[Line]) -> FrameChain {
 fn flipped(frame: &Frame, rng: &mut Rng) -> (FrameHeader, Vec<Line>) {
     let (mut header, mut payload) = frame.as_ref().clone();
     let bytes = size_of::<FrameHeader>() as u64 + u64::from(header.payload_bytes);
-    let (at, bit) = (usize::try_from(rng.below(bytes)).expect("small"), rng.below(8));
+    let at = usize::try_from(rng.below(bytes)).expect("small");
+    let bit = rng.below(8);
     match header.as_mut_bytes().get_mut(at) {
         Some(byte) => *byte ^= 1 << bit,
         None => Line::bytes_mut(&mut payload)[at - size_of::<FrameHeader>()] ^= 1 << bit,

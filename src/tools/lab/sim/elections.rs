@@ -37,7 +37,9 @@ impl World {
             return;
         }
         let node = self.hosts[host as usize - 1].node().expect("it has just acted");
-        let (term, last, leader) = (node.term(), node.log().chain().index, node.leader());
+        let term = node.term();
+        let last = node.log().chain().index;
+        let leader = node.leader();
         let sends = |is_kind: fn(&[u8]) -> bool| sent.iter().any(|(_, message)| is_kind(message));
         let storm = &mut self.election_storm;
         let is_isolated = self.network.isolated == Some(host);

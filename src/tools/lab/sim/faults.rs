@@ -399,10 +399,13 @@ impl World {
 
     /// Removes a member, which then asks to join again.
     fn change_members(&mut self, host: u32) {
-        let (id, voters) = (self.host(host).id, self.plan.voters);
-        let (removes_voters, resizes) = (self.plan.removes_voters, self.plan.resizes);
+        let id = self.host(host).id;
+        let voters = self.plan.voters;
+        let removes_voters = self.plan.removes_voters;
+        let resizes = self.plan.resizes;
         let Some(node) = self.serving().filter(|node| node.id() != id && !resizes) else { return };
-        let (members, leader) = (node.members(), node.id().host);
+        let members = node.members();
+        let leader = node.id().host;
         let is_complete = members.voters.len() == voters as usize;
         if members.learners.contains(&id)
             || (removes_voters && is_complete && members.voters.contains(&id))

@@ -96,7 +96,8 @@ impl Images for SimImages {
     fn offer(&mut self, _: Nanos, index: u64, description: &mut Vec<u8>) -> Option<Offer> {
         let mut kept = self.lock();
         let image = kept.images.last().filter(|image| image.chain.index >= index)?;
-        let (index, term) = (image.chain.index, image.chain.term.into());
+        let index = image.chain.index;
+        let term = image.chain.term.into();
         let bytes = postcard::to_vec(image).expect("plain data");
         let name = XxHash3_64::oneshot(&bytes);
         let parts = bytes.len().div_ceil(PART_BYTES) as u64;

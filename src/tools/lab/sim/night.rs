@@ -28,7 +28,8 @@ impl World {
     /// A round of each host's threads that follow the days and write the control file.
     pub(super) fn record_nights(&mut self) {
         self.schedule(Nanos::from_millis(30), Event::RecordNights);
-        let (is_night, sabotage) = (self.is_night, self.plan.sabotage);
+        let is_night = self.is_night;
+        let sabotage = self.plan.sabotage;
         for host in &mut self.hosts {
             let Some(process) = host.process.as_mut().filter(|_| self.rng.permille(500)) else {
                 continue;

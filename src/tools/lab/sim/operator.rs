@@ -63,7 +63,8 @@ impl World {
             return self.give_up_quorum();
         }
         let Some(node) = self.serving() else { return };
-        let (leader, members) = (node.id().host, node.members().clone());
+        let leader = node.id().host;
+        let members = node.members().clone();
         self.operator.coming.retain(|host| members.voters.iter().all(|voter| voter.host != *host));
         if !self.operator.coming.is_empty() {
             for host in self.operator.coming.clone() {
@@ -75,8 +76,8 @@ impl World {
         } else if self.plan.replaces && self.operator.replaced == 0 {
             self.plan_change(1, 1);
         } else if self.plan.resizes && !self.calm && self.rng.permille(200) {
-            let (now, wanted) =
-                (self.operator.voters.len(), self.rng.pick(&[1_usize, 2, 3, 3, 5, 5]));
+            let now = self.operator.voters.len();
+            let wanted = self.rng.pick(&[1_usize, 2, 3, 3, 5, 5]);
             self.plan_change(wanted.saturating_sub(now), now.saturating_sub(wanted));
         }
     }
@@ -154,7 +155,8 @@ impl World {
         // The replica syncs its log when it closes.
         target.disk.as_mut().expect("it was stopped").0.sync_now();
         // Ignore the frame that records the new membership.
-        let (log, before) = (&target.disk.as_ref().expect("it was stopped").0, index - 1);
+        let log = &target.disk.as_ref().expect("it was stopped").0;
+        let before = index - 1;
         let ours = (log.chain_at(before).map(|chain| chain.term), before);
         // A removed host is no member, and may have kept frames that all members have lost.
         let others = self.hosts.iter().filter(|other| other.id.host != host && !other.is_away);

@@ -35,7 +35,9 @@ impl World {
     pub(super) fn check_promises(&mut self, host: u32, sent: &[(Option<u32>, Vec<u8>)]) {
         let Some(process) = &mut self.hosts[host as usize - 1].process else { return };
         let node = process.replica.node();
-        let (id, log, file) = (node.id(), node.log(), node.control());
+        let id = node.id();
+        let log = node.log();
+        let file = node.control();
         if process.last_change.0 != node.members_index() {
             process.last_change = (node.members_index(), log.chain().index);
         }
@@ -76,7 +78,8 @@ impl World {
         if !node.is_leader() || node.committed() <= process.last_change.1 || self.has_old_image {
             return;
         }
-        let (index, voters) = (node.committed(), &node.members().voters);
+        let index = node.committed();
+        let voters = &node.members().voters;
         let keeps = |voter: &&NodeId| {
             let host = self.host(voter.host);
             let (log, file) = host.files();

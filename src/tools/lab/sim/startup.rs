@@ -59,7 +59,9 @@ impl World {
         (target.wake, target.paused_until) = (Nanos::ZERO, Nanos::ZERO);
         if let Some(image) = image {
             let Host { id, machine, .. } = target;
-            let (id, events, state) = (*id, machine.events(), machine.state_hash());
+            let id = *id;
+            let events = machine.events();
+            let state = machine.state_hash();
             self.checks.images(id, image.chain.index, events, state);
         }
         self.schedule_wake(host);
@@ -95,7 +97,8 @@ impl World {
         if self.plan.durability == Durability::Disk {
             file.durability = Durability::Disk;
         }
-        let (log_is_empty, has_run) = (log.chain().index == 0, was.incarnation != 0);
+        let log_is_empty = log.chain().index == 0;
+        let has_run = was.incarnation != 0;
         let control = has_run.then_some(&was);
         let is_renounced = std::mem::take(&mut file.is_renounced);
         let finding = Finding::of(control, log_is_empty, !is_renounced && loss == Loss::None);
@@ -123,7 +126,8 @@ impl World {
 
     fn process(&mut self, host: u32, log: SimLog, file: ControlFile) -> Process {
         let is_taken_back = self.plan.mixes_releases && self.rng.permille(500);
-        let (plan, target) = (&self.plan, self.host(host));
+        let plan = &self.plan;
+        let target = self.host(host);
         let unbounded = plan.sabotage == Some(Sabotage::UnboundedStaging);
         let settings = Settings {
             cluster: 7,

@@ -385,7 +385,8 @@ impl World {
         if let Some((before, last)) = self.committed_at.replace((self.now, time))
             && before > FOUNDING
         {
-            let (passed, moved) = (self.now.since(before), time.since(last));
+            let passed = self.now.since(before);
+            let moved = time.since(last);
             let tenth = Nanos(passed.0 / 10);
             let further = moved.since(passed.after(tenth));
             self.jump = self.jump.max(further).max(passed.since(tenth).since(moved));
@@ -419,7 +420,8 @@ impl World {
         let Host { id, process, machine, starts, cuts, fetches, images, stale, next_image, .. } =
             &mut hosts[host as usize - 1];
         let Some(process) = process else { return };
-        let (served, node) = (process.replica.served_term(), process.replica.node_mut());
+        let served = process.replica.served_term();
+        let node = process.replica.node_mut();
         (*cuts, *fetches) = (node.counters().cuts, node.counters().fetches);
         if node.is_leader() {
             checks.leads(node.term(), *id);
@@ -466,7 +468,8 @@ impl World {
             if plan.sabotage == Some(Sabotage::StaleImages) {
                 state = stale.replace(state.clone()).unwrap_or(state);
             }
-            let (members, members_index) = (node.members().clone(), node.members_index());
+            let members = node.members().clone();
+            let members_index = node.members_index();
             let gone = images.keep(Image { chain, state, members, members_index });
             if gone > 0 {
                 node.log_mut().retire(gone);

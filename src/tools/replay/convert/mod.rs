@@ -342,7 +342,8 @@ impl Step<'_> {
             self.book.held.reduce(id, shares, false);
             return;
         };
-        let (level, shares) = ((terms.side, terms.price), shares.min(terms.shares));
+        let level = (terms.side, terms.price);
+        let shares = shares.min(terms.shares);
         self.reduce(id, shares, false);
         if let Some(queue) = self.book.shifted.get_mut(&level) {
             queue.cancel(number, shares, &mut self.out.requests);

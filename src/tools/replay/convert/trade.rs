@@ -70,7 +70,8 @@ impl Step<'_> {
     /// Returns the fills that the immediate order is to cause, and cancels the others' shares.
     /// Takes withheld shares from the trade.
     fn find_hits(&mut self, trade: &mut Terms, fills: &[(u64, u32)]) -> Vec<Hit> {
-        let (level, mut left) = ((trade.side, trade.price), trade.shares);
+        let level = (trade.side, trade.price);
+        let mut left = trade.shares;
         // An iceberg can have several fills. Orders at other prices may be in the way: they go now.
         let mut merged: Vec<(u64, u32, u64)> = Vec::new();
         for &(id, shares) in fills {

@@ -87,8 +87,8 @@ impl Account {
             *self.rejected.entry(format!("0x{:02X}", order.reason)).or_default() += 1;
         }
         let Event::Executed(fill) = event else { return Ok(()) };
-        let (book, sign) =
-            (self.books[&fill.header.instrument.0], if fill.side == b'B' { 1 } else { -1 });
+        let book = self.books[&fill.header.instrument.0];
+        let sign = if fill.side == b'B' { 1 } else { -1 };
         let position = self.positions.entry(book).or_default();
         position.shares += sign * i64::from(fill.quantity.0);
         position.cash -= i128::from(sign * fill.notional + fill.fee);
@@ -142,7 +142,8 @@ impl Account {
         if let Some(path) = plot {
             fs::write(path, plot::svg(&self.samples)).map_err(|why| Error::in_file(path, why))?;
         }
-        let (fees, profit) = (money(self.fees), money(last.profit));
+        let fees = money(self.fees);
+        let profit = money(last.profit);
         let mut json = json!({
             "orders": self.orders, "rejected": self.rejected, "fills": self.fills,
             "shares": self.shares, "fees": fees, "profit": profit, "positions": {},
@@ -155,9 +156,10 @@ impl Account {
         }
         summary.line(self.fills, &format!("fills, {} shares", format::count(self.shares)));
         for (book, position @ Position { shares, cash, .. }) in &self.positions {
-            let (symbol, mark) =
-                (cursor.survey.symbols.names[*book].text(), position.mark(*book, cursor));
-            let (profit, mark) = (money(cash + i128::from(*shares) * mark), money(mark));
+            let symbol = cursor.survey.symbols.names[*book].text();
+            let mark = position.mark(*book, cursor);
+            let profit = money(cash + i128::from(*shares) * mark);
+            let mark = money(mark);
             let _infallible =
                 writeln!(summary.text, "{shares:>11}  position in {symbol}, marked at {mark}");
             json["positions"][symbol] = json!({"shares": shares, "mark": mark, "profit": profit});

@@ -155,12 +155,13 @@ impl Exchange {
     }
 
     fn send_requests(&mut self, cursor: &mut Cursor<'_>) -> Result<()> {
-        let (mut enter, mut cancel) = ([0; ENTER_BYTES_MAX], [0; CANCEL_BYTES_MAX]);
+        let mut enter = [0; ENTER_BYTES_MAX];
+        let mut cancel = [0; CANCEL_BYTES_MAX];
         for at in 0..cursor.converter.out.requests.len() {
             let message = match cursor.converter.out.requests[at] {
                 Request::Enter { number, book, terms, kind } => {
-                    let (symbol, price) =
-                        (cursor.survey.symbols.names[book], Price(terms.price.into()));
+                    let symbol = cursor.survey.symbols.names[book];
+                    let price = Price(terms.price.into());
                     let size = order_of(UserRefNum(number), symbol, price, terms, kind)
                         .emit(&Options::default(), &mut enter);
                     &enter[..size]
@@ -217,8 +218,8 @@ impl Exchange {
                 );
             }
             if header.port_sequence > 0 && header.port == self.sessions[PROGRAM].0 {
-                let (stamp, mut message) =
-                    (Stamp { sequence, timestamp: self.now, copy_of: None }, [0; ouch::OUT_MAX]);
+                let stamp = Stamp { sequence, timestamp: self.now, copy_of: None };
+                let mut message = [0; ouch::OUT_MAX];
                 let size = ouch::emit(&event, &stamp, &mut message).unwrap_or(0);
                 self.wires[1].push(OUCH, self.now, &message[..size]);
                 cursor.converter.users.learn(sequence, &event);

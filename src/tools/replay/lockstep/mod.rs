@@ -139,7 +139,8 @@ pub(crate) fn run(
     let program =
         Program::start(&options.program, Duration::from_secs(options.timeout.into()), stop)?;
     // The program starts when the books reach it.
-    let (orders, now) = (Wire::new(options.order_latency), cursor.span.0 + options.feed_latency);
+    let orders = Wire::new(options.order_latency);
+    let now = cursor.span.0 + options.feed_latency;
     let mut run =
         Run { cursor, exchange, program, orders, timer: None, now, end, turn: Vec::new() };
     if let Err(why) = run.play().and_then(|()| run.program.finish())

@@ -35,7 +35,8 @@ fn curve(samples: &[Sample], title: &str, top: i128, value: fn(&Sample) -> i128)
     // Grid lines at 1, 2 or 5 times a power of ten, from a cent on.
     let mut steps = (2..).flat_map(|power| [1, 2, 5].map(|digit| digit * 10_i128.pow(power)));
     let step = steps.find(|step| step * 5 >= high - low).unwrap_or(1);
-    let (low, high) = (low.div_euclid(step), (high + step - 1) / step);
+    let low = low.div_euclid(step);
+    let high = (high + step - 1) / step;
     let x = |time: u64| LEFT + WIDTH * i128::from(time - first) / i128::from(last - first).max(1);
     let y = |value: i128| top + HEIGHT * (high * step - value) / ((high - low) * step);
     let label = |x, y, anchor, text: &str| {
@@ -43,7 +44,8 @@ fn curve(samples: &[Sample], title: &str, top: i128, value: fn(&Sample) -> i128)
     };
     let mut svg = label(LEFT, top - 12, "start", title);
     for line in low..=high {
-        let (at, colour) = (y(line * step), if line == 0 { "#888" } else { "#ddd" });
+        let at = y(line * step);
+        let colour = if line == 0 { "#888" } else { "#ddd" };
         let _infallible = writeln!(svg, "<path d='M{LEFT} {at}h{WIDTH}' stroke='{colour}'/>");
         svg += &label(LEFT - 8, at + 4, "end", &money(line * step));
     }

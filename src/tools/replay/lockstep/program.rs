@@ -44,7 +44,8 @@ impl<'a> Program<'a> {
         // Python would iterate over a set of strings in another order in each run.
         command.env("PYTHONHASHSEED", env::var_os("PYTHONHASHSEED").unwrap_or("0".into()));
         let failed = |why| Error::in_file(words[0].as_ref(), format!("cannot be started: {why}"));
-        let (process, buffer) = (command.spawn().map_err(failed)?, vec![0; 4_096]);
+        let process = command.spawn().map_err(failed)?;
+        let buffer = vec![0; 4_096];
         Ok(Self {
             process,
             socket,
@@ -60,7 +61,8 @@ impl<'a> Program<'a> {
     pub(super) fn tell(&mut self, items: &mut Vec<u8>) -> Result<bool> {
         seal(items);
         self.checksum.update(items);
-        let (start, mut rest) = (Instant::now(), &items[..]);
+        let start = Instant::now();
+        let mut rest = &items[..];
         while !rest.is_empty() {
             match self.socket.write(rest) {
                 Ok(count) => rest = &rest[count..],
@@ -73,7 +75,9 @@ impl<'a> Program<'a> {
 
     /// The items of the program's turn; `None` if it has left.
     pub(super) fn hear(&mut self) -> Result<Option<&[u8]>> {
-        let (start, mut filled, mut end) = (Instant::now(), 0, 4);
+        let start = Instant::now();
+        let mut filled = 0;
+        let mut end = 4;
         while filled < end {
             match self.socket.read(&mut self.buffer[filled..]) {
                 Ok(count @ 1..) => filled += count,

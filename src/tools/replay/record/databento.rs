@@ -180,7 +180,8 @@ impl Databento {
         if !has_row? {
             return Ok(None);
         }
-        let (row, at) = (&self.table, &self.columns);
+        let row = &self.table;
+        let at = &self.columns;
         // All rows are shown with the offset of the first.
         let moment = Moment::parse(row.cell(at.time)).and_then(|Moment { local, offset }| {
             local.checked_add_signed(*self.offset.get_or_insert(offset) - offset)
@@ -205,8 +206,8 @@ impl Databento {
             Some((book, first)) if book.is_none() || first == publisher => *book,
             Some(_) => return Err("the symbol has a second publisher; replay one venue".to_owned()),
             None => {
-                let (symbol, instrument) =
-                    (row.cell(at.symbol), row.cell(at.instrument).to_owned());
+                let symbol = row.cell(at.symbol);
+                let instrument = row.cell(at.instrument).to_owned();
                 let book = symbols.book(if symbol.is_empty() { &instrument } else { symbol })?;
                 if book.is_some() && !self.books.insert(book) {
                     return Err(format!(
@@ -221,7 +222,8 @@ impl Databento {
         if rests && !is_exact {
             return Err(row.wrong(at.price, "price", "one with at most four decimals"));
         }
-        let (shares, id) = (row.small(at.size, "size")?, row.identifier(at.order, "order_id")?);
+        let shares = row.small(at.size, "size")?;
+        let id = row.identifier(at.order, "order_id")?;
         let flags = at.flags.map_or(Ok(0), |column| row.whole(column, "flags"))?;
         let flags = FlagSet::new(flags.to_le_bytes()[0]);
         if book.is_some() && (flags.is_tob() || flags.is_mbp()) {
@@ -233,7 +235,8 @@ impl Databento {
         let time = moment.saturating_sub(midnight.0);
         let event = at.event.filter(|_| action == b'T' || !self.ahead.is_empty());
         let event = event.and_then(|column| Moment::parse(row.cell(column))).map(|it| it.local);
-        let (number, is_sorted) = (row.number, false);
+        let number = row.number;
+        let is_sorted = false;
         Ok(Some(Row {
             number,
             time,
@@ -284,8 +287,10 @@ impl Databento {
 
     /// Takes from the cancels among this many rows the unfilled shares that a trade has reached.
     fn take_unfilled(&mut self, book: usize, count: usize) -> Vec<Row> {
-        let (mut cancels, mut staying) = (Vec::new(), HashMap::<u64, u32>::new());
-        let (mut lowest_sale, mut highest_buy) = (u32::MAX, 0);
+        let mut cancels = Vec::new();
+        let mut staying = HashMap::<u64, u32>::new();
+        let mut lowest_sale = u32::MAX;
+        let mut highest_buy = 0;
         for row in self.ahead.iter_mut().take(count).filter(|row| row.book == Some(book)) {
             row.is_sorted = true;
             let earlier = self.filled.get(&(book, row.id));
@@ -315,7 +320,8 @@ impl Databento {
     fn action(&mut self, book: usize, row: Row) -> Option<Action> {
         let Row { side, price, shares, id, flags, .. } = row;
         let aggressor = self.trade.and_then(|(trade, _)| trade.side);
-        let (filled, was) = (&mut self.filled, side.map(|side| (side, price)));
+        let filled = &mut self.filled;
+        let was = side.map(|side| (side, price));
         if b"AM".contains(&row.action) {
             filled.remove(&(book, id));
         }

@@ -55,7 +55,8 @@ impl DepthFile {
             .and_then(|at| databento::Moment::parse(table.cell(at)))
             .map(|it| Date::of(Nanos(it.local)));
         let symbol = symbol_column.map_or("", |column| table.cell(column)).to_uppercase();
-        let (path, last) = (path.to_owned(), Depth::default());
+        let path = path.to_owned();
+        let last = Depth::default();
         Ok(Self { path, symbol, date, table, levels, is_lobster: false, symbol_column, last })
     }
 

@@ -37,7 +37,8 @@ impl BinaryFile {
 
 impl Framing for BinaryFile {
     fn next(&mut self) -> Result<Framed<'_>, String> {
-        let (mut length, mut kind) = ([0; 2], [0]);
+        let mut length = [0; 2];
+        let mut kind = [0];
         if has_ended(&mut self.bytes)? {
             return Ok(Framed::End);
         }
@@ -138,13 +139,16 @@ impl Locates {
             }
             Itch::OrderDelete(m) => (m.header, None, remove(m.order_ref.get(), Removal::Delete, 0)),
             Itch::OrderReplace(m) => {
-                let (id, new_id) = (m.original.get(), m.order_ref.get());
-                let (price, shares) = (m.price.get(), m.shares.get());
+                let id = m.original.get();
+                let new_id = m.order_ref.get();
+                let price = m.price.get();
+                let shares = m.shares.get();
                 (m.header, None, Ok(Action::Replace { id, new_id, price, shares }))
             }
             // The side of this message is always B.
             Itch::Trade(m) => {
-                let (price, shares) = (m.price.get(), m.shares.get());
+                let price = m.price.get();
+                let shares = m.shares.get();
                 (m.header, Some(m.symbol), Ok(Action::Hidden { side: None, price, shares }))
             }
             Itch::CrossTrade(m) if m.shares.get() > 0 => {

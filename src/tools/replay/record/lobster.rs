@@ -41,7 +41,8 @@ impl Lobster {
 
     fn action(&self, how: Option<Removal>, is_hidden: bool) -> Result<Action, String> {
         let row = &self.table;
-        let (shares, price) = (row.small(3, "size")?, row.small(4, "price")?);
+        let shares = row.small(3, "size")?;
+        let price = row.small(4, "price")?;
         let side = match row.decimal(5).trim_end_matches(".0") {
             "1" | "+1" => Side::Buy,
             "-1" => Side::Sell,

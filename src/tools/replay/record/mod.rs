@@ -285,7 +285,9 @@ impl Record {
         symbols: Symbols,
         to: Option<u64>,
     ) -> Result<Self> {
-        let (mut parsers, mut books, mut first) = (Vec::new(), Vec::new(), None);
+        let mut parsers = Vec::new();
+        let mut books = Vec::new();
+        let mut first = None;
         for (input, content) in files {
             match content {
                 Content::Depth(file) => books.push(*file),
@@ -312,7 +314,9 @@ impl Record {
             }
             Source { input, parser, next: None, time: 0, offset: 0 }
         });
-        let (sources, ready, to) = (sources.collect(), BinaryHeap::new(), to.unwrap_or(u64::MAX));
+        let sources = sources.collect();
+        let ready = BinaryHeap::new();
+        let to = to.unwrap_or(u64::MAX);
         let mut record = Self {
             format,
             symbols,
@@ -408,7 +412,8 @@ impl Record {
         let source = &mut self.sources[file];
         let read = source.parser.next(&mut self.symbols);
         let read = read.map(|read| read.map(|(time, message)| (time + source.offset, message)));
-        let (place, last) = (Place { file, number: source.parser.number() }, source.time);
+        let place = Place { file, number: source.parser.number() };
+        let last = source.time;
         let cause = match read {
             Ok(Some((time, _))) if time < last.saturating_sub(BACKWARDS_MAX) => format!(
                 "the time goes back from {} to {}; the file must be sorted by time",

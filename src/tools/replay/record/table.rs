@@ -25,7 +25,8 @@ pub(super) struct Table {
 
 impl Table {
     pub(super) fn new(bytes: Bytes) -> Self {
-        let (lines, reader) = (Lines::new(bytes), reader(Cursor::default(), b','));
+        let lines = Lines::new(bytes);
+        let reader = reader(Cursor::default(), b',');
         Self { lines, reader, cells: csv::StringRecord::new(), is_read_again: false, number: 0 }
     }
 

@@ -6,7 +6,8 @@ use crate::setting_names;
 
 #[expect(clippy::unnecessary_wraps, reason = "the signature of all checks")]
 pub(super) fn voters(facts: &Facts) -> Option<Outcome> {
-    let (voters, reachable) = (facts.get("replica.voters"), facts.get("replica.reachable_voters"));
+    let voters = facts.get("replica.voters");
+    let reachable = facts.get("replica.reachable_voters");
     if facts.get("replica.quorum") <= 1 && voters <= 1 {
         let remedy = "to survive the loss of this host, run a cluster of three";
         return Some(warning("no other node can take over", remedy));

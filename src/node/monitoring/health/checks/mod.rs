@@ -491,8 +491,8 @@ fn certificates(facts: &Facts) -> Option<Outcome> {
 }
 
 fn snapshot(facts: &Facts) -> Option<Outcome> {
-    let (age, missed) =
-        (facts.find("health.snapshot_age_s")?, facts.get("health.snapshots_missed"));
+    let age = facts.find("health.snapshot_age_s")?;
+    let missed = facts.get("health.snapshots_missed");
     let text = format!("the log has grown for {} without a new snapshot", span(age));
     Some(if missed > SNAPSHOTS_MISSED_MAX && age > doctor::SNAPSHOT_DELAY.seconds() {
         let remedy = "see the node's log for errors of the shadow engine, and the space in \
@@ -523,8 +523,8 @@ fn archive(facts: &Facts) -> Option<Outcome> {
 }
 
 fn reconciliation(facts: &Facts) -> Option<Outcome> {
-    let (passed, failing) =
-        (facts.find("health.reconciled_s")?, facts.get("health.reconcile_failing_s"));
+    let passed = facts.find("health.reconciled_s")?;
+    let failing = facts.get("health.reconcile_failing_s");
     let age = facts.since(passed);
     let text = format!("the last day was reconciled {} ago", span(age));
     Some(if failing != 0 {

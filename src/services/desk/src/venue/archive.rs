@@ -52,7 +52,8 @@ impl Day {
     /// The day's batches. Each frame is checked, and the last must be the manifest's.
     pub(super) fn read(&self, grant: &Grant) -> Result<Vec<Found>, DeskError> {
         let mut registry = Registry::of_tables(grant.clone(), &[Table::AUDIT, Table::PROPOSALS]);
-        let (mut collector, mut hash) = (Collector::default(), None);
+        let mut collector = Collector::default();
+        let mut hash = None;
         let names = self.manifest.files.iter().map(|file| &file.name);
         for name in
             names.filter(|name| name.starts_with("events-") && name.ends_with(".frames.zst"))

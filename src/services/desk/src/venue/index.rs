@@ -205,7 +205,8 @@ pub(crate) fn read_archive<L: std::ops::DerefMut<Target = AuditLog>>(
     let unreadable = index.unreadable.clone();
     drop(audit_log);
 
-    let (mut days, mut failures) = (Vec::new(), Vec::new());
+    let mut days = Vec::new();
+    let mut failures = Vec::new();
     for day in archived() {
         let events = day.events();
         let fills =

@@ -234,7 +234,8 @@ impl Migration {
             let events = [Event::Proposed, Event::Approved, Event::Declined];
             !entry.text.is_empty() && events.into_iter().any(|event| entry.is(event))
         };
-        let (applicant, mut reasons) = (self.audit_log.applicant_of(&action)?, Vec::new());
+        let applicant = self.audit_log.applicant_of(&action)?;
+        let mut reasons = Vec::new();
         for entry in entries.iter_mut().filter(is_reason) {
             let left = "left in the audit log of the separate desk".to_owned();
             let text = if database.is_some() { reference(entry.time) } else { left };
@@ -249,7 +250,9 @@ impl Migration {
     fn give_causes(&mut self) -> Result<(), DeskError> {
         let port = PortName::new("DESK").expect("a valid name");
         let defined = Administration::new(&self.path, port)?.definitions()?;
-        let (mut firms, mut accounts, mut pending) = (BTreeSet::new(), BTreeSet::new(), Vec::new());
+        let mut firms = BTreeSet::new();
+        let mut accounts = BTreeSet::new();
+        let mut pending = Vec::new();
         for (_, entry) in self.audit_log.entries(0, usize::MAX)? {
             match serde_json::from_str(&entry.data).map(|proposal: Proposal| proposal.action) {
                 Ok(Action::StopFirm { firm }) => drop(firms.insert(firm.to_ascii_uppercase())),

@@ -33,7 +33,8 @@ pub(super) fn writes(batch: &Batch) -> Vec<Write> {
 fn parts(batch: &Batch) -> Vec<Part> {
     let json = serde_json::to_string(batch).expect("strings and numbers serialise");
     let batch = batch.entries.first().map_or(0, |entry| entry.time);
-    let (mut parts, mut offset) = (Vec::new(), 0);
+    let mut parts = Vec::new();
+    let mut offset = 0;
     while offset < json.len() {
         let end = json.floor_char_boundary(offset + PART_BYTES);
         let is_last = end == json.len();

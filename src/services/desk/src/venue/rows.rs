@@ -52,8 +52,8 @@ impl Ledger {
                 return Ok(());
             }
             let begins = row.as_ref().map_or(self.events.sequence() + 1, |row| row.value.begins);
-            let (expect, audit) =
-                (row.map(|row| row.version).into(), Audit { begins, last_action: number });
+            let expect = row.map(|row| row.version).into();
+            let audit = Audit { begins, last_action: number };
             match self.write(&Write::store(Table::PROPOSALS, AUDIT, expect, &audit)) {
                 Err(DeskError::Registry(RegistryError::Conflict { .. }))
                     if attempts.next().is_some() =>

@@ -104,8 +104,10 @@ async fn begin(
     subscribes: bool,
 ) -> Result<(), (char, &'static str)> {
     let mut subscription = Subscription::new(session, connection, message)?;
-    let (all, books) = (&session.subscriptions, subscription.books.len());
-    let (id, waiting) = (subscription.id.clone(), Arc::strong_count(&all.waiting) - 1);
+    let all = &session.subscriptions;
+    let books = subscription.books.len();
+    let id = subscription.id.clone();
+    let waiting = Arc::strong_count(&all.waiting) - 1;
     all.obstacle(&id, books).filter(|_| subscribes).map_or(Ok(()), Err)?;
     if waiting == 0 && timeout(READY_WAIT, subscription.follower.ready()).await.is_ok() {
         if subscription.send_snapshots().await.is_some() && subscribes {
@@ -155,7 +157,8 @@ impl Subscription {
         if text(message, 266) == Some("N") {
             return Err(('7', "market by order is not supported; AggregatedBook(266) must be Y"));
         }
-        let (mut books, mut places) = (Vec::new(), HashMap::new());
+        let mut books = Vec::new();
+        let mut places = HashMap::new();
         for field in values(55) {
             let symbol = field.as_str().ok().and_then(Symbol::new).ok_or(UNKNOWN)?;
             places.entry(symbol).or_insert_with(|| {
@@ -196,7 +199,8 @@ impl Subscription {
 
     fn snapshot(&self, &Book { instrument, symbol, .. }: &Book) -> Option<Snapshot> {
         let state = self.follower.read()?;
-        let (view, instrument) = (state.view(), state.view().instrument(instrument)?);
+        let view = state.view();
+        let instrument = state.view().instrument(instrument)?;
         let day = state.follower.trades().and_then(|trades| trades.day(instrument.id()));
         let side = |is_wanted: bool, side| {
             if is_wanted { levels(view, instrument.id(), side, self.depth) } else { Vec::new() }
@@ -366,7 +370,8 @@ impl Subscription {
                 (action, kind, price, shares)
             }));
         }
-        let (mut changes, symbol) = (&changes[..], book.symbol.text());
+        let mut changes = &changes[..];
+        let symbol = book.symbol.text();
         while !changes.is_empty() || !prints.is_empty() {
             let (levels, trades);
             (levels, changes) = changes.split_at(changes.len().min(ENTRIES_MAX));

@@ -53,8 +53,10 @@ fn push_instrument(
     (view, instrument): (&MarketView, &Instrument),
     version: Version,
 ) {
-    let (defined, scale) = (&instrument.defined.event, Scale::of(instrument));
-    let (symbol, name) = (instrument.symbol().text(), view.name(instrument));
+    let defined = &instrument.defined.event;
+    let scale = Scale::of(instrument);
+    let symbol = instrument.symbol().text();
+    let name = view.name(instrument);
     list.push_str(55, &symbol);
     if let Some(isin) = view.isin(instrument) {
         list.push_str(48, &isin.text()).push_char(22, '4');
@@ -67,7 +69,8 @@ fn push_instrument(
     } else {
         list.push_str(107, &symbol).push_uint(350, name.len() as u64).push_str(351, &name);
     }
-    let (rules, day) = (defined.rules(), defined.day_prices());
+    let rules = defined.rules();
+    let day = defined.day_prices();
     let steps = view.ticks(instrument).table().steps();
     let steps: Vec<_> =
         steps.map(|step| [step.from, Price(step.tick)].map(|at| scale.price(at))).collect();

@@ -59,7 +59,8 @@ pub(super) async fn respond(session: &Session, connection: &Connection, message:
         let _closed = connection.send(request.reject(0, why)).await;
         return;
     }
-    let (log_follower, connection) = (Arc::clone(session.log_follower()), connection.clone());
+    let log_follower = Arc::clone(session.log_follower());
+    let connection = connection.clone();
     let mut published = request.status(log_follower.lock().view());
     if connection.send(request.encode(&published)).await.is_err() || !subscribes {
         return;
@@ -173,7 +174,8 @@ impl Request {
 
 /// An instrument's trading phase and its start.
 fn phase_of(view: &MarketView, instrument: &Instrument) -> Option<(Phase, Nanos)> {
-    let (day, action) = (view.day()?, instrument.action.as_ref());
+    let day = view.day()?;
+    let action = instrument.action.as_ref();
     match action.and_then(|action| Some((Phase::from_byte(action.event.phase)?, action.time))) {
         closed @ Some((Phase::Closed, _)) => closed,
         // The day's end closes all instruments with one message.

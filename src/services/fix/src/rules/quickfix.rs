@@ -143,7 +143,9 @@ impl Writer<'_> {
         self.line(1, "<fields>");
         let standard = self.standard;
         for field in self.used.clone().into_iter().filter_map(|tag| standard.get_field(tag)) {
-            let (tag, name, kind) = (field.tag, &field.name, type_name(field.field_type));
+            let tag = field.tag;
+            let name = &field.name;
+            let kind = type_name(field.field_type);
             let start = format!("<field number='{tag}' name='{name}' type='{kind}'");
             // A request may have a symbol as its `TradingSessionID`.
             let values: BTreeMap<_, _> =

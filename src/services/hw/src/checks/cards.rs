@@ -144,13 +144,16 @@ fn host_network(host: &Host, target: &Target, card: &Nic) -> Result<Finding, Ski
 fn pcie_link(host: &Host, card: &Nic) -> Result<Finding, Skip> {
     let address = card.pci.as_ref().ok_or_else(|| Skip(format!("{card} is not a PCI device")))?;
     let read = |file: &str| host.read(&format!("{PCI}/{address}/{file}"));
-    let (speed, width) = (read("current_link_speed")?, read("current_link_width")?);
-    let (speed_max, width_max) = (read("max_link_speed")?, read("max_link_width")?);
+    let speed = read("current_link_speed")?;
+    let width = read("current_link_width")?;
+    let speed_max = read("max_link_speed")?;
+    let width_max = read("max_link_width")?;
     if width_max == "0" || speed.starts_with("Unknown") {
         return Err(Skip(format!("{card} does not report its link")));
     }
     let link = |speed: &str, width: &str| format!("{} x{width}", speed.trim_end_matches(" PCIe"));
-    let (now, best) = (link(&speed, &width), link(&speed_max, &width_max));
+    let now = link(&speed, &width);
+    let best = link(&speed_max, &width_max);
     Ok(Finding::judged(now == best, format!("{card} {now}"))
         .wanted(best)
         .by_hand("use a slot with enough lanes, or reinsert the card"))
@@ -160,7 +163,9 @@ fn pcie_link(host: &Host, card: &Nic) -> Result<Finding, Skip> {
 fn settings(host: &Host, target: &Target, names: &[&str]) -> Result<Finding, Skip> {
     each(&target.nics, |card| {
         let interface = target.interface(card)?;
-        let (mut now, mut good, mut changes) = (Vec::new(), Vec::new(), Vec::new());
+        let mut now = Vec::new();
+        let mut good = Vec::new();
+        let mut changes = Vec::new();
         for name in names {
             let (Some(setting), Some(wanted)) = (Setting::named(name), card.profile.wanted(name))
             else {

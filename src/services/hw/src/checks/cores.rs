@@ -199,7 +199,8 @@ fn by_value(values: &BTreeMap<String, Vec<u32>>) -> Vec<String> {
 
 fn governor(host: &Host, target: &Target) -> Result<Finding, Skip> {
     const GOOD: &str = "performance";
-    let (mut values, mut found) = (BTreeMap::<_, Vec<_>>::new(), Finding::default());
+    let mut values = BTreeMap::<_, Vec<_>>::new();
+    let mut found = Finding::default();
     for cpu in trading(target)?.iter() {
         let path = format!("{CPU}/cpu{cpu}/cpufreq/scaling_governor");
         let now = host
@@ -214,7 +215,8 @@ fn governor(host: &Host, target: &Target) -> Result<Finding, Skip> {
 }
 
 fn sleep_states(host: &Host, target: &Target) -> Result<Finding, Skip> {
-    let (mut values, mut found) = (BTreeMap::<_, Vec<_>>::new(), Finding::default());
+    let mut values = BTreeMap::<_, Vec<_>>::new();
+    let mut found = Finding::default();
     for cpu in trading(target)?.iter() {
         let directory = format!("{CPU}/cpu{cpu}/cpuidle");
         let states = host.names(&directory);
@@ -252,7 +254,8 @@ fn uncore_clock(host: &Host, _: &Target) -> Result<Finding, Skip> {
     let mut found = Finding::default();
     for package in packages {
         let path = |file| format!("{directory}/{package}/{file}");
-        let (min, max) = (host.number(&path("min_freq_khz"))?, host.number(&path("max_freq_khz"))?);
+        let min = host.number(&path("min_freq_khz"))?;
+        let max = host.number(&path("max_freq_khz"))?;
         let now = format!("{} to {} MHz", min / 1000, max / 1000);
         let change = Change::file(path("min_freq_khz"), max.to_string());
         found = found.and(Finding::judged(min == max, now).change(change));

@@ -183,7 +183,8 @@ fn interrupts(host: &Host, target: &Target) -> Result<Finding, Skip> {
     let spared = target.spared();
     let mut movable = Interrupt::all(host)?;
     movable.retain(|interrupt| !interrupt.is_managed(target));
-    let (count, mut found) = (movable.len(), Finding::default());
+    let count = movable.len();
+    let mut found = Finding::default();
     for interrupt in movable.iter().filter(|interrupt| interrupt.is_on(&spared)) {
         found = found.and(interrupt.moved(target));
     }

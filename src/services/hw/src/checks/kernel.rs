@@ -216,7 +216,8 @@ fn virtual_machine(host: &Host, _: &Target) -> Result<Finding, Skip> {
     let stat = host.read("/proc/stat")?;
     let times = stat.lines().next().unwrap_or_default().split_whitespace().skip(1);
     let times: Vec<u64> = times.take(8).filter_map(|time| time.parse().ok()).collect();
-    let (all, stolen) = (times.iter().sum::<u64>().max(1), times.get(7).copied().unwrap_or(0));
+    let all = times.iter().sum::<u64>().max(1);
+    let stolen = times.get(7).copied().unwrap_or(0);
     let permille = stolen * 1000 / all;
     let now = format!("yes; steal time {}.{} %", permille / 10, permille % 10);
     Ok(Finding::wrong(now))

@@ -133,7 +133,8 @@ pub(super) const CHECKS: &[Check] = &[
 ];
 
 fn hugepages(host: &Host, target: &Target) -> Result<Finding, Skip> {
-    let (cards, ports) = (target.dpdk_cards()?, target.node.ports());
+    let cards = target.dpdk_cards()?;
+    let ports = target.node.ports();
     if !ports.has_huge_pages() {
         return Err(Skip("DPDK needs no huge pages with --no-huge".to_owned()));
     }

@@ -52,8 +52,10 @@ impl Auditor {
         venue: Option<&Venue>,
     ) -> Self {
         let ((tell, told), (done, reconciled)) = (channel(), channel());
-        let (logs, archive) = (logs.to_owned(), archive.map(Path::to_owned));
-        let (database, venue) = (database.clone(), venue.cloned());
+        let logs = logs.to_owned();
+        let archive = archive.map(Path::to_owned);
+        let database = database.clone();
+        let venue = venue.cloned();
         let work = Work { logs, archive, database, venue, reconciled: done };
         let thread = thread::Builder::new().name("auditor".to_owned());
         if let Err(error) = thread.spawn(move || work.run(&told)) {
@@ -82,8 +84,12 @@ impl Work {
     fn run(&self, told: &Receiver<(u64, u64)>) {
         // If this fails, the comparison only takes more of the machine.
         let _ = give_way();
-        let (mut day, mut check, mut sums, mut has_failed) = (0, None, None, false);
-        let (mut retry_at, mut pause) = (None::<Instant>, RETRY);
+        let mut day = 0;
+        let mut check = None;
+        let mut sums = None;
+        let mut has_failed = false;
+        let mut retry_at = None::<Instant>;
+        let mut pause = RETRY;
         loop {
             let wait = retry_at.map(|at| at.saturating_duration_since(Instant::now()));
             let at = match told.recv_timeout(wait.unwrap_or(Duration::MAX)) {
@@ -167,7 +173,8 @@ fn supervise(
     day: &DueDay,
 ) -> Result<u64, ReportError> {
     let Some(date) = day.date() else { return Ok(0) };
-    let (mut reports, mut alerts) = (Reports::open(database)?, BTreeMap::new());
+    let mut reports = Reports::open(database)?;
+    let mut alerts = BTreeMap::new();
     let sums = reports.sum_up(begun, day.number())?;
     reports.supervise_all(sums, |name, row| {
         if row.integer("alert") == 1 {

@@ -20,7 +20,8 @@ const RETRY: (Duration, Duration) = (Duration::from_millis(200), Duration::from_
 pub(crate) fn start(logs: PathBuf, database: Location, venue: Option<Venue>) -> Sender<()> {
     let (tell, told) = channel();
     thread::spawn(move || {
-        let (mut wait, mut said) = (Duration::MAX, String::new());
+        let mut wait = Duration::MAX;
+        let mut said = String::new();
         loop {
             wait = match told.recv_timeout(wait) {
                 Ok(()) => RETRY.0,

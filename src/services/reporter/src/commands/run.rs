@@ -75,7 +75,8 @@ struct Settings {
 impl Args {
     fn settings(&self) -> Result<(Settings, Location), ReportError> {
         let config = self.config.as_ref().map(|path| {
-            let (path, action) = (path.clone(), "use");
+            let path = path.clone();
+            let action = "use";
             Config::load(&path).map_err(|error| ReportError::Io {
                 action,
                 path,

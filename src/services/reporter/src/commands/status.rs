@@ -41,7 +41,8 @@ pub(crate) fn run(args: &Args) -> Result<ExitCode, ReportError> {
     // The database first, so that it cannot overtake the log.
     let cursor = reports.cursor()?;
     let stored = cursor.map_or(0, |cursor| cursor.sequence);
-    let (mut logged, mut has_diverged) = (None, false);
+    let mut logged = None;
+    let mut has_diverged = false;
     if let Some(tail) = tail {
         let mut events = tail.events();
         let place = cursor.map(|cursor| cursor.find(&events)).transpose()?;

@@ -60,7 +60,8 @@ pub(crate) fn write(
         let margin = if matches!(reach, Reach::Open(_)) { 2 * FRAME_BYTES_MAX } else { 0 };
         while walk.reader().position().0 + margin <= part.sealed_below {
             let Some(frame) = walk.next_frame()? else {
-                let (path, sequence) = (walk.path().to_owned(), part.last_sequence);
+                let path = walk.path().to_owned();
+                let sequence = part.last_sequence;
                 let what = "the log ends before this record".to_owned();
                 return Err(ArchiveError::Log { path, sequence, what });
             };

@@ -60,7 +60,8 @@ pub fn archive_days(
     sync_directory(directory).map_err(ArchiveError::io("sync", directory))?;
 
     let newest = newest(directory)?;
-    let (mut last, mut found_any) = (newest.as_ref().map(|(_, manifest)| manifest.clone()), false);
+    let mut last = newest.as_ref().map(|(_, manifest)| manifest.clone());
+    let mut found_any = false;
     while let Some(day) = logs.day_after(last.as_ref(), anew)? {
         if !day.has_ended()? {
             if anew && found_any {
@@ -103,7 +104,8 @@ pub fn archive_next(
     part_events: u64,
     wait: Option<&mut dyn FnMut() -> bool>,
 ) -> Result<Option<PathBuf>, ArchiveError> {
-    let (logs, folder) = (Logs::open(logs, directory)?, directory.join(OPEN));
+    let logs = Logs::open(logs, directory)?;
+    let folder = directory.join(OPEN);
     if let Ok(_lock) = lock(directory) {
         remove_unfinished(directory)?;
     }
@@ -163,8 +165,8 @@ struct Logs<'a> {
 
 impl<'a> Logs<'a> {
     fn open(path: &'a Path, archive: &'a Path) -> Result<Self, ArchiveError> {
-        let (events, commands) =
-            (Reader::open(&path.join("events"))?, Reader::open(&path.join("commands"))?);
+        let events = Reader::open(&path.join("events"))?;
+        let commands = Reader::open(&path.join("commands"))?;
         create_directory(archive).map_err(ArchiveError::io("create", archive))?;
         Ok(Self { path, archive, events, commands })
     }
@@ -188,7 +190,9 @@ impl<'a> Logs<'a> {
                 first.ok_or(ArchiveError::NoDay { path: self.path.join("events") })?;
         }
         let walk = |name, log: &Reader, start: WalkStart| {
-            let (path, frame, sequence) = (self.path.join(name), start.frame, start.after);
+            let path = self.path.join(name);
+            let frame = start.frame;
+            let sequence = start.after;
             let cursor = start.hash.map(|hash| Cursor { frame, sequence, hash });
             match cursor.map(|cursor| cursor.find(log)).transpose()? {
                 Some(Place::Shorter | Place::Diverged) => Err(other_log(&path, self.archive)),

@@ -382,7 +382,8 @@ impl Write for HashingFile {
 /// Returns size and hash of a file.
 fn hash_of(path: &Path) -> io::Result<(u64, String)> {
     let mut file = BufReader::with_capacity(1 << 20, File::open(path)?);
-    let (mut hash, mut bytes) = (Context::new(&SHA256), 0);
+    let mut hash = Context::new(&SHA256);
+    let mut bytes = 0;
     let mut buffer = vec![0; 1 << 16];
     loop {
         match file.read(&mut buffer)? {

@@ -112,7 +112,8 @@ impl Checks {
         manifest: Manifest,
     ) -> Result<Verified, ArchiveError> {
         let rows = |table| manifest.files_of(table).map(|file| file.rows).sum::<u64>();
-        let (executions, trades) = (rows(ExecutionRow::TABLE), rows(TradeRow::TABLE));
+        let executions = rows(ExecutionRow::TABLE);
+        let trades = rows(TradeRow::TABLE);
         let checked = if executions == 2 * trades {
             self.sums.finish().and(self.copies.finish(&manifest))
         } else {
@@ -133,7 +134,8 @@ fn in_order<R: Row>(
     manifest: &Manifest,
     last: &mut i64,
 ) -> Result<(), ArchiveError> {
-    let (table, format) = (R::TABLE, manifest.known_format(directory)?);
+    let table = R::TABLE;
+    let format = manifest.known_format(directory)?;
     manifest.files_of(table).try_for_each(|file| {
         read::<R>(&directory.join(&file.name), file, format, |columns| {
             for next in (0..columns[0].len()).map(|index| i64::at(&columns[0], index)) {
@@ -253,7 +255,8 @@ pub fn verify_all(directory: &Path, mut say: impl FnMut(&Verified)) -> Result<()
             && (b.first_frame == a.sealed_below || b.hash_before == a.hash_after)
     };
     for (earlier, later) in days.iter().zip(&days[1..]) {
-        let (a, b) = (&earlier.manifest, &later.manifest);
+        let a = &earlier.manifest;
+        let b = &later.manifest;
         if !follows(&a.events, &b.events) || !follows(&a.commands, &b.commands) {
             return Err(ArchiveError::Gap {
                 earlier: earlier.path.clone(),

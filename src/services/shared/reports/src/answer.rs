@@ -236,8 +236,11 @@ impl<'a> Record<'a> {
 pub(crate) fn moment(time: Nanos) -> String {
     let date = Date::of(time);
     let since = time.since(date.midnight());
-    let (seconds, nanos) = (since.second(), since.0 % Nanos::SECOND.0);
-    let (hours, minutes, seconds) = (seconds / 3_600, seconds / 60 % 60, seconds % 60);
+    let seconds = since.second();
+    let nanos = since.0 % Nanos::SECOND.0;
+    let hours = seconds / 3_600;
+    let minutes = seconds / 60 % 60;
+    let seconds = seconds % 60;
     format!("{date}T{hours:02}:{minutes:02}:{seconds:02}.{nanos:09}Z")
 }
 

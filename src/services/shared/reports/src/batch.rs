@@ -220,7 +220,11 @@ impl Batch {
         let volume = quantity.0.into();
         match self.candles.entry((instrument, time, day)) {
             Entry::Vacant(entry) => {
-                let (open, high, low, close, trades) = (price, price, price, price, 1);
+                let open = price;
+                let high = price;
+                let low = price;
+                let close = price;
+                let trades = 1;
                 entry.insert(CandleRow {
                     instrument,
                     time,

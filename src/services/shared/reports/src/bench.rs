@@ -34,7 +34,8 @@ impl Bench<'_> {
         let file = Location::File(self.directory.join("report.db"));
         let database = self.database.unwrap_or(&file);
         say("the events are stored in the database");
-        let (begun, used) = (Instant::now(), process_cpu_time());
+        let begun = Instant::now();
+        let used = process_cpu_time();
         let mut reporter = Reporter::open(&logs, None, database)?;
         let events = loop {
             let progress = reporter.step()?;
@@ -42,7 +43,8 @@ impl Bench<'_> {
                 break progress.sequence;
             }
         };
-        let (elapsed, used) = (begun.elapsed(), process_cpu_time().since(used));
+        let elapsed = begun.elapsed();
+        let used = process_cpu_time().since(used);
         let memory = memory_peak_kib();
         drop(reporter);
         let bytes = fs::metadata(self.directory.join("report.db")).map_or(0, |file| file.len());

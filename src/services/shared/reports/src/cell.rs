@@ -79,7 +79,8 @@ fn escaped(bytes: &[u8], see: impl FnOnce(&str)) {
     let mut text = [0; 4 * Word::SIZE];
     let mut length = 0;
     for &byte in bytes {
-        let (high, low) = (DIGITS[usize::from(byte >> 4)], DIGITS[usize::from(byte & 15)]);
+        let high = DIGITS[usize::from(byte >> 4)];
+        let low = DIGITS[usize::from(byte & 15)];
         let shown: &[u8] = match byte {
             b'\\' => br"\\",
             b' '..=b'~' => &[byte],
@@ -105,7 +106,8 @@ impl Cell for Letter {
 impl Cell for Word {
     fn get(value: &Value) -> Option<Self> {
         let Value::Text(text) = value else { return None };
-        let (mut word, mut rest) = (Self::default(), text.as_bytes());
+        let mut word = Self::default();
+        let mut rest = text.as_bytes();
         for byte in &mut word.0 {
             (*byte, rest) = match rest {
                 [] => break,

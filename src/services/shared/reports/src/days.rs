@@ -70,7 +70,8 @@ impl Days {
             && wanted > last
             && !store.numbers(is_loaded)?.is_empty()
         {
-            let (database, from) = (store.location().clone(), filter.from.unwrap_or(last));
+            let database = store.location().clone();
+            let from = filter.from.unwrap_or(last);
             return Err(ReportError::NotLoaded { database, last, from });
         }
         Ok(days)

@@ -108,7 +108,8 @@ impl Load<'_> {
         if Store::peek(database)?.is_some() || matches!(Day::with(archive, 1), Ok(Some(_))) {
             return Ok(false);
         }
-        let (mut store, days) = (Store::open(database)?, Day::sessions(archive)?);
+        let mut store = Store::open(database)?;
+        let days = Day::sessions(archive)?;
         let closing = first_closing(days.iter().map(|day| &day.1)).transpose()?;
         closing.map_or(Ok(false), |(rows, at)| store.write(&rows, None, &at).map(|()| true))
     }
@@ -125,7 +126,8 @@ fn first_closing<'a>(days: impl Iterator<Item = &'a PathBuf>) -> Option<Closing>
 }
 
 fn closing_of(directory: &Path) -> Closing {
-    let (end, rows) = (Day::at(directory)?.end(), closing::read(directory)?);
+    let end = Day::at(directory)?.end();
+    let rows = closing::read(directory)?;
     let last = rows.days.values().next_back().filter(|day| day.end_sequence == end.event_sequence);
     let last = last.ok_or_else(|| ReportError::Archive {
         path: directory.to_owned(),

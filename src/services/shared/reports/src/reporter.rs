@@ -89,7 +89,8 @@ impl Reporter {
         archive: Option<&Path>,
         database: &Location,
     ) -> Result<Self, ReportError> {
-        let (places, written) = (Places { logs, archive, database }, Store::peek(database)?);
+        let places = Places { logs, archive, database };
+        let written = Store::peek(database)?;
         let at = written.as_ref();
         // The database of another history must stay as its own reporter left it.
         let checked = at.map(|at| Source::open(places, Some(at))).transpose()?;
@@ -177,7 +178,8 @@ impl Reporter {
             reader.seek_to_sequence(sequence).ok()?;
             Cursor::of(&reader).ok().flatten()
         };
-        let (events, commands) = (before("events", event)?, before("commands", command)?);
+        let events = before("events", event)?;
+        let commands = before("commands", command)?;
         (Some(events.sequence) > self.told).then(|| PositionRow {
             event_sequence: events.sequence,
             event_frame: events.frame.0,
@@ -215,7 +217,8 @@ impl Reporter {
         }
         let (read, committed) = self.intake.positions();
         let position = if self.pending.is_empty() { read } else { self.stored };
-        let (events, is_node_told) = (sequence - before, self.is_node_told);
+        let events = sequence - before;
+        let is_node_told = self.is_node_told;
         let day = written.map_or(1, |written| written.day);
         Ok(Progress { sequence, time, events, position, committed, is_node_told, day })
     }

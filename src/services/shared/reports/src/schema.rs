@@ -97,7 +97,8 @@ pub(crate) fn tables_by_day() -> impl Iterator<Item = &'static str> {
 /// The tables that are partitioned by day, each with its first column, which is unique.
 pub(crate) fn keys() -> impl Iterator<Item = (&'static str, &'static str)> {
     VERSIONS.iter().flat_map(|text| {
-        let (mut table, mut key) = ("", "");
+        let mut table = "";
+        let mut key = "";
         text.lines().filter_map(move |line| {
             if let Some(name) = line.strip_prefix("CREATE TABLE ") {
                 table = name.trim_end_matches(" (");

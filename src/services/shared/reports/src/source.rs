@@ -72,8 +72,10 @@ impl Source {
         written: Option<&PositionRow>,
     ) -> Result<Self, ReportError> {
         let Places { logs, archive, database } = places;
-        let (event_path, command_path) = (logs.join("events"), logs.join("commands"));
-        let (event_log, command_log) = (Reader::open(&event_path)?, Reader::open(&command_path)?);
+        let event_path = logs.join("events");
+        let command_path = logs.join("commands");
+        let event_log = Reader::open(&event_path)?;
+        let command_log = Reader::open(&command_path)?;
         if event_log.committed() <= Position::FIRST {
             return Err(ReportError::EmptyLog { path: event_path });
         }
@@ -161,7 +163,8 @@ impl Source {
         {
             return Ok(source);
         }
-        let (event_path, command_path) = (logs.join("events"), logs.join("commands"));
+        let event_path = logs.join("events");
+        let command_path = logs.join("commands");
         let walk = |path: &Path, after: u64| {
             let mut log = Reader::open(path)?;
             match log.seek_to_sequence(after + 1) {
@@ -188,7 +191,8 @@ impl Source {
         let mut before = self.taken.0;
         while before < last {
             if !self.take(extractor, places)? {
-                let (path, database) = (self.path.clone(), places.database.clone());
+                let path = self.path.clone();
+                let database = places.database.clone();
                 return Err(ReportError::ShortLog { path, sequence: last, database });
             }
             let taken = self.taken.0;
@@ -244,7 +248,8 @@ impl Source {
         for record in frame.records() {
             let first = frame.header.first_sequence;
             let record = record.map_err(|error| wrong(first, error.to_string()))?;
-            let (sequence, lines) = (record.sequence, record.lines);
+            let sequence = record.sequence;
+            let lines = record.lines;
             if sequence <= taken.0 || sequence > *until {
                 continue;
             }
@@ -303,7 +308,8 @@ fn walk(
     database: &Location,
 ) -> Result<LogWalk<Log>, ReportError> {
     let cursor = start.hash.map(|hash| Cursor { frame: start.frame, sequence: start.after, hash });
-    let (path, database) = (path.to_owned(), database.clone());
+    let path = path.to_owned();
+    let database = database.clone();
     match cursor.map(|cursor| cursor.find_as_of(time, log)).transpose()? {
         Some(Place::Diverged) => Err(ReportError::OtherLog { path, database }),
         Some(Place::Shorter) => {
@@ -324,6 +330,7 @@ fn walk(
 
 /// The error that `log` begins after the record that follows `after`.
 fn hole(path: &Path, log: &Reader, after: u64, database: &Location) -> ReportError {
-    let (path, database) = (path.to_owned(), database.clone());
+    let path = path.to_owned();
+    let database = database.clone();
     ReportError::Hole { path, first: log.beginning().next_sequence, needed: after + 1, database }
 }

@@ -33,7 +33,8 @@ const GAP: u16 = 3;
 pub fn draw(frame: &mut Frame<'_>, model: &Model, ui: &mut ViewState) {
     let areas = Layout::vertical([Length(1), Length(1), Length(1), Fill(1), Length(1), Length(1)]);
     let [head, tabs, rule, body, notice, keys] = areas.areas(frame.area());
-    let (theme, width) = (ui.theme, usize::from(head.width));
+    let theme = ui.theme;
+    let width = usize::from(head.width);
     frame.render_widget(status_line(model, theme, width), head);
     frame.render_widget(tab_bar(model, ui, width), tabs);
     frame.render_widget(theme.rule(width), rule);
@@ -66,7 +67,8 @@ pub fn draw(frame: &mut Frame<'_>, model: &Model, ui: &mut ViewState) {
         View::Sessions => (panels::sessions(model, ui.by_traffic), body),
         View::Cluster => (panels::cluster(model), body),
         View::Network => {
-            let (totals, each) = (panels::network(model, Names::Page), panels::connections(model));
+            let totals = panels::network(model, Names::Page);
+            let each = panels::connections(model);
             let height = totals.height().min(body.height / 2);
             let areas = stack(body, [Length(height), Fill(1)]);
             // Both scroll, each up to its end.
@@ -98,7 +100,8 @@ impl Canvas<'_, '_> {
         let mut bands = vec![first];
         if body.height >= WITH_ALL && body.width >= FOUR_PANELS {
             let network = panels::network(model, Names::Page);
-            let (threads, queues) = (panels::threads(model), panels::queues(model));
+            let threads = panels::threads(model);
+            let queues = panels::queues(model);
             bands.push(vec![threads, queues, network, panels::cluster(model)]);
         }
         let highest = |band: &Vec<Table>| band.iter().map(Table::height).max().unwrap_or(0);

@@ -43,7 +43,8 @@ const TRUNCATED_MIN: usize = 12;
 
 impl Table {
     pub(super) fn new(title: impl Into<String>, columns: &[(&'static str, Align)]) -> Self {
-        let (columns, rows) = (columns.to_vec(), Vec::new());
+        let columns = columns.to_vec();
+        let rows = Vec::new();
         Self { title: title.into(), columns, rows, empty: String::new() }
     }
 
@@ -94,7 +95,8 @@ impl Table {
             let last = *offset + shown.len();
             let _ = write!(title, ", {} to {last} of {}", *offset + 1, self.rows.len());
         }
-        let (columns, taken) = (usize::from(area.width), title.chars().count());
+        let columns = usize::from(area.width);
+        let taken = title.chars().count();
         let is_merged = self.head_height() == 1 && !self.rows.is_empty();
         let widths = self.stretched(columns, if is_merged { taken } else { 0 });
         let header = self.header(&widths);
@@ -127,7 +129,8 @@ impl Table {
         let mut values = Line::raw(format!("{:1$}", self.columns[1].0, self.title.len()));
         for row in &self.rows {
             let width = width(row) + spare.min(3 * GAP);
-            let (name, value) = (&row.cells[0], &row.cells[1]);
+            let name = &row.cells[0];
+            let value = &row.cells[1];
             let value = Span::raw(format!("{value:>width$}"));
             names.push_span(Span::styled(format!("{name:>width$}"), Theme::dim()));
             values.push_span(if row.is_alarm { value.style(theme.alarm()) } else { value });

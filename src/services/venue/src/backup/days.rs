@@ -44,7 +44,8 @@ fn store(day: &Path, summary: &Summary, days: &Path, stored: &Path) -> Result<()
     rialto_day_archive::verify_closing(day)?;
     // Two levels down, no reader takes what a killed backup has left for a day.
     let staging = tempfile::Builder::new().prefix(".copying").tempdir_in(days)?;
-    let (staged, owner) = (staging.path().join("day"), day.metadata()?);
+    let staged = staging.path().join("day");
+    let owner = day.metadata()?;
     let files = summary.files.iter().map(|file| (file.name.as_str(), Some(&file.sha256)));
     let files = files.chain([(MANIFEST, None)]).filter(|_| is_new);
     for (name, sha256) in files.chain(Some(CLOSING).filter(lacks).map(|name| (name, None))) {

@@ -31,11 +31,13 @@ impl Image {
         let commands = Reader::open(&config.logs().commands())?;
         let events = Reader::open(&config.logs().events())?;
         // Events first, so that none is of a later command.
-        let (events_end, commands_end) = (events.committed(), commands.committed());
+        let events_end = events.committed();
+        let commands_end = commands.committed();
         let ranges = [(&commands, commands_end), (&events, events_end)]
             .map(|(log, end)| OpenRange::open(log, log.beginning().end, end));
         let [command_range, event_range] = ranges;
-        let (command_range, event_range) = (command_range?, event_range?);
+        let command_range = command_range?;
+        let event_range = event_range?;
         if !command_range.range().is_sound() || !event_range.range().is_sound() {
             let why = "this host's logs are not complete yet: start its node if that is down, \
                        wait until it is ready, or use another host";
@@ -43,7 +45,8 @@ impl Image {
         }
         let snapshots = Snapshots::new(&config.snapshots().directory).newest_first()?;
         let snapshot = snapshots.into_iter().find_map(|path| {
-            let (file, mark) = (File::open(&path).ok()?, Snapshots::check(&path).ok()?);
+            let file = File::open(&path).ok()?;
+            let mark = Snapshots::check(&path).ok()?;
             let is_before = mark.events.end <= events_end && mark.commands.end <= commands_end;
             commands.clone().has_passed(&mark.commands).ok().filter(|()| is_before)?;
             Some((path.file_name()?.into(), file))
@@ -110,7 +113,8 @@ impl Filling<'_> {
 
     /// Links the parts of the last backup that belong to this log, and returns what they lack.
     fn link_parts<'a>(&mut self, name: &'a str, range: &'a OpenRange, mut log: Reader) -> Rest<'a> {
-        let (mut reached, mut hash) = (first_byte(range.range()), 0);
+        let mut reached = first_byte(range.range());
+        let mut hash = 0;
         let mut chain = Vec::<Part>::new();
         let parts = self.shared.keys().into_iter().filter_map(|it| Part::parse(name, it));
         // Only the last part is looked up in the log. Its hash covers the others.
@@ -152,7 +156,9 @@ impl Part {
     fn parse(log: &str, (key, bytes): (String, u64)) -> Option<Self> {
         let mut numbers = key.strip_prefix(log)?.split('.').skip(1);
         let mut next = || numbers.next()?.parse::<u64>().ok();
-        let (start, before, after) = (next()?, next()?, next()?);
+        let start = next()?;
+        let before = next()?;
+        let after = next()?;
         Some(Self { key, start, end: start.checked_add(bytes)?, before, after })
     }
 }
@@ -170,8 +176,8 @@ pub(super) fn verify(backup: &Path, manifest: &Manifest) -> Result<(), Failure> 
         let start = Position(first_byte(range));
         let mut check = FrameCheck::at(kind, range.beginning.segment_bytes, start);
         for (name, skipped) in manifest.parts(log, range).unwrap_or_default() {
-            let (path, end) =
-                (backup.join(name), check.end().plus(manifest.files[name].bytes - skipped));
+            let path = backup.join(name);
+            let end = check.end().plus(manifest.files[name].bytes - skipped);
             let mut file = open(&path)?;
             file.seek(SeekFrom::Start(skipped))?;
             check.until(end, BufReader::with_capacity(BUFFER_BYTES, file)).map_err(|why| {

@@ -131,7 +131,8 @@ impl Manifest {
         let manifest =
             Self::parse(&text).map_err(|why| damaged(format!("{MANIFEST_FILE}: {why}")))?;
         for (name, sum) in &manifest.files {
-            let (path, name) = (backup.join(name), name.display());
+            let path = backup.join(name);
+            let name = name.display();
             let found =
                 File::open(&path).and_then(|file| copy(file.take(sum.bytes + 1), io::sink()));
             match found {
@@ -177,7 +178,8 @@ impl Manifest {
     /// The files of a log, each with the number of its first bytes that are to be skipped. `None`
     /// if they leave a gap.
     pub(crate) fn parts(&self, log: &str, range: &LogRange) -> Option<Vec<(&Path, u64)>> {
-        let (mut parts, mut reached) = (Vec::new(), first_byte(range));
+        let mut parts = Vec::new();
+        let mut reached = first_byte(range);
         for (name, sum) in &self.files {
             let start = match name.to_str().and_then(|name| name.strip_prefix(log)) {
                 Some("") => reached,

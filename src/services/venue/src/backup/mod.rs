@@ -159,7 +159,8 @@ fn make(args: &Args, (config, file): (&Config, &Path), keys_file: &Path) -> Resu
 /// Prints what a backup has, and what it lacks.
 pub(crate) fn describe(backup: &Path, manifest: &Manifest) {
     let of = manifest.identity.map_or_default(|identity| format!(" of {identity}"));
-    let (files, bytes) = (manifest.files.len(), manifest.bytes());
+    let files = manifest.files.len();
+    let bytes = manifest.bytes();
     println!("{}: backup{of}; {files} files, {bytes} bytes", backup.display());
     let time = show_moment(Nanos(manifest.last_command_ns));
     println!("last command: number {}, at {time} UTC", manifest.last_sequence);
@@ -278,7 +279,8 @@ fn fill(
         filling.add_database(name::REPORTS, &venue.reporter.database, "the reporter's database")?;
     }
     let image = Image::take(config)?;
-    let (commands, events) = (*image.commands.range(), *image.events.range());
+    let commands = *image.commands.range();
+    let events = *image.events.range();
     let last = filling.add_logs(&image, shared.is_some())?;
     let last_sequence = last.first_sequence + u64::from(last.count) - 1;
     if let Some((snapshot, file)) = &image.snapshot {
@@ -449,8 +451,9 @@ impl Filling<'_> {
         let unreadable = |error| format!("cannot read {}: {error}", folder.display());
         for entry in fs::read_dir(folder).map_err(unreadable)? {
             let entry = entry.map_err(unreadable)?;
-            let (name, path, kind) =
-                (name.join(entry.file_name()), entry.path(), entry.file_type());
+            let name = name.join(entry.file_name());
+            let path = entry.path();
+            let kind = entry.file_type();
             if kind.as_ref().is_ok_and(fs::FileType::is_dir) {
                 self.add_folder(&name, &path, is_wanted)?;
             } else if kind.is_ok_and(|kind| kind.is_file()) && is_wanted(&path) {

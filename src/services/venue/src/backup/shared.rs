@@ -25,7 +25,8 @@ pub(super) struct Shared {
 
 impl Shared {
     pub(super) fn open(days: &Path) -> Self {
-        let (folder, mut unused) = (days.join(FOLDER), BTreeMap::new());
+        let folder = days.join(FOLDER);
+        let mut unused = BTreeMap::new();
         for entry in fs::read_dir(&folder).into_iter().flatten().flatten() {
             let name = entry.file_name().to_string_lossy().into_owned();
             if let [sha256, bytes, key] = name.rsplitn(3, '.').collect::<Vec<_>>()[..]

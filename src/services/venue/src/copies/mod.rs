@@ -88,7 +88,8 @@ impl Copies<'_> {
     /// Fails unless the directory is the storage with the `recorded` days.
     pub(crate) fn recognize(&self, recorded: Option<&Verified>) -> Result<(), Trouble> {
         let refuse = |state| Err(Trouble::at(state, self.directory));
-        let (stored, own) = (names(self.directory)?, names(self.archive)?);
+        let stored = names(self.directory)?;
+        let own = names(self.archive)?;
         let Some(record) = recorded else {
             // An earlier release removed days without a record. Their copies show the storage.
             let Some(oldest) = own.first().filter(|_| !self.is_mounted()) else { return Ok(()) };
@@ -163,8 +164,10 @@ impl Copies<'_> {
         own: &BTreeSet<String>,
         record: &mut Option<Verified>,
     ) -> Result<(), Trouble> {
-        let (is_first, mut next) = (record.is_none(), record.clone().unwrap_or_default());
-        let (stored, after) = (names(self.directory)?, next.last_day.clone());
+        let is_first = record.is_none();
+        let mut next = record.clone().unwrap_or_default();
+        let stored = names(self.directory)?;
+        let after = next.last_day.clone();
         // Only a day of the archive shows that those before it are of this history.
         let last = own.intersection(&stored).last();
         for name in stored.union(own).filter(|name| **name > after && Some(*name) <= last) {

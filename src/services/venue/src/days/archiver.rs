@@ -48,7 +48,8 @@ impl Archiver {
     /// Starts the thread, which first archives the days that have ended already.
     pub(super) fn start(logs: &Path, directory: &Path) -> io::Result<Self> {
         let shared = Arc::<Shared>::default();
-        let (paths, own) = ((logs.to_owned(), directory.to_owned()), Arc::clone(&shared));
+        let paths = (logs.to_owned(), directory.to_owned());
+        let own = Arc::clone(&shared);
         thread::Builder::new().name("archiver".to_owned()).spawn(move || work(&paths, &own))?;
         Ok(Self(shared))
     }
@@ -81,9 +82,11 @@ fn work((logs, directory): &(PathBuf, PathBuf), shared: &Shared) {
     // If this fails, archiving only takes more of the machine.
     let _ = give_way();
     shared.sleep_while(Duration::MAX, |seen| seen.openings == 0);
-    let (mut wait, mut logged) = (Duration::ZERO, String::new());
+    let mut wait = Duration::ZERO;
+    let mut logged = String::new();
     loop {
-        let (seen, first) = (*lock(&shared.seen), shared.sequence.load(Ordering::Relaxed));
+        let seen = *lock(&shared.seen);
+        let first = shared.sequence.load(Ordering::Relaxed);
         // A former leader goes on: it is ahead of its successor.
         let mut follow = || {
             shared.failing_since.store(0, Ordering::Relaxed);

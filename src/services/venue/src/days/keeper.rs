@@ -39,7 +39,8 @@ pub(super) fn start(
     (config, venue): (&Config, &Venue),
     scrub: Option<DayScrub>,
 ) -> io::Result<Status> {
-    let (status, host) = (Status::default(), config.node().id);
+    let status = Status::default();
+    let host = config.node().id;
     let peers = config.cluster().into_iter().flat_map(|cluster| &cluster.peers);
     let hosts = peers.map(|peer| peer.host).collect();
     let mut pruner = match &venue.kept_days {
@@ -58,7 +59,8 @@ pub(super) fn start(
             told: None,
         }),
     };
-    let (venue, mut logged) = (venue.clone(), None);
+    let venue = venue.clone();
+    let mut logged = None;
     thread::Builder::new().name("keeper".to_owned()).spawn(move || {
         // If this fails, it only takes more of the machine.
         let _ = give_way();
@@ -107,7 +109,8 @@ impl Pruner {
     }
 
     fn tell(&mut self, task: &Task, mut found: Option<Trouble>) {
-        let (oldest, recorded) = (task.due.first(), task.record.as_ref().map(|it| &it.last_day));
+        let oldest = task.due.first();
+        let recorded = task.record.as_ref().map(|it| &it.last_day);
         if self.oldest.0.as_ref() != oldest {
             self.oldest = (oldest.cloned(), Instant::now());
         }

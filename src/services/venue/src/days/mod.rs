@@ -68,7 +68,9 @@ pub(crate) fn run(args: &Args) -> Result<(), Failure> {
     let of_copies =
         venue.kept_days.as_ref().and_then(|it| scrub(&it.1, "scrub-copies", &scrubbed[1]));
     let copies = keeper::start(&plane, (&config, venue), of_copies)?;
-    let (mut status, mut logged, mut not_before) = (None, String::new(), Instant::now());
+    let mut status = None;
+    let mut logged = String::new();
+    let mut not_before = Instant::now();
     loop {
         // Schedules run by log time, so the system's clock could end a day before its close.
         let (state, now) = events.poll_with_time()?;
@@ -236,7 +238,8 @@ impl Market {
     }
 
     fn next_of_calendar(&self, now: Nanos) -> Option<Step> {
-        let (calendar, last) = (self.calendar.as_ref()?, self.last?);
+        let calendar = self.calendar.as_ref()?;
+        let last = self.last?;
         let is_called_off = self.planned == Some(last.session) && !calendar.trades_on(last.date);
         if is_called_off && last.ended.is_none() {
             return Some(Step::End(now));

@@ -62,8 +62,10 @@ fn last_written(day: &Path) -> Option<SystemTime> {
 
 impl DayScrub {
     pub(super) fn new(directory: &Path, pace: ScrubPace, record: PathBuf, status: Status) -> Self {
-        let (directory, record) = (directory.to_owned(), ScrubRecord::load(record));
-        let (due, seen) = (Instant::now() + pace.delay(), BTreeMap::new());
+        let directory = directory.to_owned();
+        let record = ScrubRecord::load(record);
+        let due = Instant::now() + pace.delay();
+        let seen = BTreeMap::new();
         Self { directory, pace, record, due, seen, status }
     }
 

@@ -108,9 +108,12 @@ impl Storage {
         hosts: Vec<u32>,
     ) -> io::Result<Self> {
         let shared = Arc::<Mutex<Shared>>::default();
-        let (path, own) = (directory.to_owned(), Arc::clone(&shared));
+        let path = directory.to_owned();
+        let own = Arc::clone(&shared);
         thread::Builder::new().name("probe".to_owned()).spawn(move || probe(&path, &own))?;
-        let (path, archive, own) = (directory.to_owned(), archive.to_owned(), Arc::clone(&shared));
+        let path = directory.to_owned();
+        let archive = archive.to_owned();
+        let own = Arc::clone(&shared);
         let work =
             move || work(Copies { directory: &path, archive: &archive, host }, &own, scrub, &hosts);
         thread::Builder::new().name("copies".to_owned()).spawn(work)?;
@@ -143,8 +146,9 @@ fn probe(directory: &Path, shared: &Mutex<Shared>) {
 fn work(copies: Copies<'_>, shared: &Mutex<Shared>, mut scrub: Option<DayScrub>, hosts: &[u32]) {
     // If this fails, it only takes more of the machine.
     let _ = give_way();
-    let (mut findings, mut changed, mut due) =
-        (Findings::default(), Instant::now(), Instant::now());
+    let mut findings = Findings::default();
+    let mut changed = Instant::now();
+    let mut due = Instant::now();
     let mut check = || {
         let start = Instant::now();
         let Some(task) = lock(shared).task.take_if(|_| start >= due) else { return };

@@ -188,7 +188,8 @@ fn durability(config: &Config) -> &'static str {
 }
 
 fn tell(args: &Args, config: &Config, market: &MarketFile) {
-    let (venue, place) = (config.venue().expect("the file has [venue]"), &args.place);
+    let venue = config.venue().expect("the file has [venue]");
+    let place = &args.place;
     let data = venue.directory.display();
     let api = if venue.api.tls.is_some() { "https" } else { "http" };
     let say = |text: &str| println!("{}", wrapped(text, 0));

@@ -31,7 +31,8 @@ impl FromStr for Card {
         let read = || {
             let (device, rest) = text.rsplit_once('@').filter(|(device, _)| !device.is_empty())?;
             let (address, prefix) = rest.split_once('/')?;
-            let (address, prefix) = (address.parse().ok()?, prefix.parse().ok()?);
+            let address = address.parse().ok()?;
+            let prefix = prefix.parse().ok()?;
             let network = Ipv4Network::new(address, prefix)?.network();
             Some(Self { device: device.to_owned(), address, prefix, network })
         };

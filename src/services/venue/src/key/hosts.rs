@@ -134,12 +134,14 @@ impl<'a> Hosts<'a> {
         required: Required,
         right: impl Fn(&Holding) -> bool,
     ) -> Result<Vec<u32>, Failure> {
-        let (deadline, mut grace_end) = (Instant::now() + self.timeout, None);
+        let deadline = Instant::now() + self.timeout;
+        let mut grace_end = None;
         loop {
             self.events.poll()?;
             let lacking = self.lacking(&right);
             let has_confirmed = |host| !lacking.contains(&host);
-            let (here, now) = (has_confirmed(self.config.node().id), Instant::now());
+            let here = has_confirmed(self.config.node().id);
+            let now = Instant::now();
             let is_done = match required {
                 Required::All => false,
                 Required::ThisAndLeader => {

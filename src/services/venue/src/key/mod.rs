@@ -216,7 +216,8 @@ fn choose(hosts: &mut Hosts<'_>, id: Option<KeyId>, force: bool) -> Result<(), F
 fn seal_again(hosts: &mut Hosts<'_>, id: KeyId) -> Result<usize, Failure> {
     let mut count = 0;
     for _ in 0..PASSES_MAX {
-        let (registry, mut writes) = (hosts.registry(), Vec::new());
+        let registry = hosts.registry();
+        let mut writes = Vec::new();
         for (table, key, _) in registry.sealed().filter(|&(_, _, under)| under != id) {
             let Some(row) = registry.bytes(table, key)? else { continue };
             writes.push(Write::store_bytes(table, key, Expect::Version(row.version), &row.value));

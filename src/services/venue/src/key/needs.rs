@@ -37,7 +37,9 @@ impl Needs {
             *rows.entry(table.to_string()).or_default() += 1;
         }
         let api = hosts.config.venue().and_then(|venue| venue.api.port).map(PortName::upper);
-        let (mut ports, mut own_ports, mut verified) = (Vec::new(), Vec::new(), Vec::new());
+        let mut ports = Vec::new();
+        let mut own_ports = Vec::new();
+        let mut verified = Vec::new();
         for (name, named) in verifiers(hosts)? {
             let locked = hosts.registry().get(Table::KEY_RING, &locked_out(&name.text()))?;
             // A verifier names no key if it was made while the ring had only one.
@@ -123,7 +125,8 @@ fn verifiers(hosts: &Hosts<'_>) -> Result<BTreeMap<PortName, KeyId>, Failure> {
 
 /// `rialto key list`.
 pub(super) fn list(hosts: &Hosts<'_>, as_json: bool) -> Result<(), Failure> {
-    let (file, mut keys) = (hosts.key_file()?, Vec::new());
+    let file = hosts.key_file()?;
+    let mut keys = Vec::new();
     for (id, _) in file.retired() {
         keys.push((format!("{id}  retired"), json!({ "id": id.to_string(), "state": "retired" })));
     }

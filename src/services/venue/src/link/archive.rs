@@ -176,7 +176,8 @@ fn wanted(
     ours: &BTreeSet<Name>,
     theirs: &BTreeSet<Name>,
 ) -> io::Result<BTreeSet<Name>> {
-    let (path, mut missing) = (state.join("oldest-day"), theirs - ours);
+    let path = state.join("oldest-day");
+    let mut missing = theirs - ours;
     let had = fs::read_to_string(&path).ok().and_then(|name| Name::try_from(name).ok());
     match (had, ours.first()) {
         (Some(had), Some(has)) if had <= *has => missing.retain(|day| !(&had..has).contains(&day)),
@@ -224,7 +225,8 @@ async fn fetch(link: &Link, host: u32, day: &Name) -> io::Result<Fetched> {
         block_in_place(|| file.sync_all())?;
     }
     // Whatever today's settings: earlier ones may have removed the days before this one.
-    let (path, name) = (staged.join(CLOSING), Name(CLOSING.to_owned()));
+    let path = staged.join(CLOSING);
+    let name = Name(CLOSING.to_owned());
     let mut file = File::create_new(&path)?;
     match download(link, host, (day, name), free_bytes(&staged)? / 2, &mut file).await {
         Ok(()) => block_in_place(|| file.sync_all())?,
@@ -239,7 +241,8 @@ async fn fetch(link: &Link, host: u32, day: &Name) -> io::Result<Fetched> {
         sync_directory(&staged)?;
         verify(&staged)?;
         let _lock = lock(archive)?;
-        let (own, replaces) = (archive.join(&day.0), is_damaged(link, day));
+        let own = archive.join(&day.0);
+        let replaces = is_damaged(link, day);
         if replaces && own.exists() {
             if rialto_day_archive::verify_closing(&own).is_ok() {
                 let _one_has_none = fs::hard_link(own.join(CLOSING), staged.join(CLOSING));
@@ -328,7 +331,8 @@ async fn download(
     if left > bytes_max {
         return Err(refused(format!("a file has {left} bytes, and there is room for {bytes_max}")));
     }
-    let (mut stream, mut chunk) = (stream.take(left), vec![0; CHUNK_BYTES]);
+    let mut stream = stream.take(left);
+    let mut chunk = vec![0; CHUNK_BYTES];
     while left > 0 {
         let count = within(SILENCE_MAX, stream.read(&mut chunk)).await?;
         if count == 0 {

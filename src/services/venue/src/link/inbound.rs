@@ -28,7 +28,8 @@ static JOINS: Semaphore = Semaphore::const_new(2);
 const HOSTS_AGE_MAX: Duration = Duration::from_secs(1);
 
 pub(super) async fn serve(link: Arc<Link>, listener: TcpListener, admission: Admission) {
-    let (mut hosts, mut read_at) = (Hosts::configured(&link.config), Instant::now());
+    let mut hosts = Hosts::configured(&link.config);
+    let mut read_at = Instant::now();
     loop {
         let (stream, from) = accepted(|| listener.accept()).await;
         if read_at.elapsed() > HOSTS_AGE_MAX {
@@ -101,7 +102,8 @@ pub(super) fn handler(link: &Link) -> io::Result<Stream> {
         socket::connect(&socket_path(&link.config.control().directory))
     });
     let stream = stream.map_err(|error| {
-        let (host, kind) = (link.host(), error.kind());
+        let host = link.host();
+        let kind = error.kind();
         io::Error::other(format!("the node of host {host} takes no requests ({kind})"))
     })?;
     stream.set_nonblocking(true)?;
@@ -110,7 +112,8 @@ pub(super) fn handler(link: &Link) -> io::Result<Stream> {
 
 /// Connects to a service of this host, if it leads.
 pub(super) async fn own_service(link: &Link, relay: Relay) -> io::Result<Stream> {
-    let (host, name) = (link.host(), relay.name());
+    let host = link.host();
+    let name = relay.name();
     if link.leader.elected().await != Some(host) {
         return Err(io::Error::other(format!("host {host} does not lead")));
     }

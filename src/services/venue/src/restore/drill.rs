@@ -28,7 +28,8 @@ use crate::backup::{check_archive, describe};
 const PORT_BASE: u16 = 29_000;
 
 pub(super) fn run(backup: &Backup<'_>) -> Result<(), Failure> {
-    let (began, parent) = (Instant::now(), env::var_os("TMPDIR").unwrap_or("/var/tmp".into()));
+    let began = Instant::now();
+    let parent = env::var_os("TMPDIR").unwrap_or("/var/tmp".into());
     let scratch = tempfile::TempDir::with_prefix_in("rialto-drill-", parent)?;
     let place = Place::within(&std::path::absolute(scratch.path())?);
     let plan = place.plan(1, &settings(backup)?, None)?;

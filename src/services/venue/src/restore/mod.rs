@@ -131,7 +131,8 @@ fn from_backup(args: &Args, directory: &Path) -> Result<(), Failure> {
     if args.drill {
         return drill::run(&backup);
     }
-    let (mut made, mut restored) = (Made::default(), None);
+    let mut made = Made::default();
+    let mut restored = None;
     let mut restore = |config: &Config| -> Result<(), Failure> {
         backup.unpack_keys(config, &mut made)?;
         check_lost(config)?;

@@ -31,7 +31,8 @@ pub(super) fn run(config: &Config) -> Result<(), Failure> {
         println!("The command log has its beginning, so the node starts without a snapshot.");
         return Ok(());
     }
-    let (first, events) = (commands.beginning(), beginning_of(&config.logs().events())?);
+    let first = commands.beginning();
+    let events = beginning_of(&config.logs().events())?;
     let chain = FrameChain::empty(first.segment_bytes);
     let mut replay = Replay { chain, engine: None, waiting: Vec::new() };
     let mut progress = Progress::new("applying archived commands");

@@ -167,7 +167,8 @@ impl Backup<'_> {
         drop(fs::remove_dir(to));
         made.note(to);
         let mut log = LogCopy::create(to, range)?;
-        let (mut offset, mut buffer) = (0, vec![0; BUFFER_BYTES]);
+        let mut offset = 0;
+        let mut buffer = vec![0; BUFFER_BYTES];
         for (part, skipped) in self.manifest.parts(name, &range).expect("it was verified") {
             let mut file = open(&self.directory.join(part))?;
             file.seek(SeekFrom::Start(skipped))?;

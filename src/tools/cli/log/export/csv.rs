@@ -127,7 +127,10 @@ pub(super) fn write_columns(content: &Content<'_>, line: &mut String) {
 /// Writes the row of a record.
 pub(super) fn write_row(record: &LogRecord<'_>, content: &Content<'_>, line: &mut String) {
     let LogRecord { header, sequence, position, .. } = record;
-    let (time, index, term, name) = (header.time.0, header.index, header.term, content.name());
+    let time = header.time.0;
+    let index = header.index;
+    let term = header.term;
+    let name = content.name();
     let _infallible = write!(line, "{sequence},{time},{position},{index},{term},{name}");
     let mut add = |field: Field<'_>| {
         if field.has_column() {

@@ -8,14 +8,18 @@ use rialto_event_store::fields::{Content, Field, Value, write_value};
 /// Appends the line of a record to `out`.
 pub(super) fn write(record: &LogRecord<'_>, content: &Content<'_>, out: &mut Vec<u8>) {
     let LogRecord { header, sequence, position, .. } = record;
-    let (time, index, term, name) = (header.time.0, header.index, header.term, content.name());
+    let time = header.time.0;
+    let index = header.index;
+    let term = header.term;
+    let name = content.name();
     // Writing to memory does not fail.
     let _infallible = write!(
         out,
         "{{\"sequence\":{sequence},\"time\":{time},\"position\":{position},\"index\":{index},\
          \"term\":{term},\"record\":\"{name}\",\"header\":{{"
     );
-    let (mut in_header, mut is_first) = (true, true);
+    let mut in_header = true;
+    let mut is_first = true;
     let mut show = |field: Field<'_>| {
         if in_header && !field.in_header {
             out.extend_from_slice(b"},\"fields\":{");

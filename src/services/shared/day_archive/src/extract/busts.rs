@@ -36,7 +36,9 @@ impl Extractor {
             self.ledger.state(party.account, Asset::Cash(party.currency), 0, cash)?;
             self.ledger.state(party.account, Asset::Shares(party.instrument), 0, shares)?;
         }
-        let (header, terms, is_bust) = (&amendment.header, &amendment.terms, amendment.is_bust);
+        let header = &amendment.header;
+        let terms = &amendment.terms;
+        let is_bust = amendment.is_bust;
         let instrument = self.names.instrument(header.instrument)?;
         let currency = self.names.currency(buyer.party.currency)?;
         Ok(self.tables.trade_amendments.push(TradeAmendmentRow {

@@ -55,7 +55,8 @@ impl Extractor {
         origin: Origin<'_>,
     ) -> Result<(), Refused> {
         let &Settlement { party, shares, .. } = side;
-        let (order, match_number) = (signed(party.order.0), signed(party.match_number.0));
+        let order = signed(party.order.0);
+        let match_number = signed(party.match_number.0);
         for (account, flow, amount) in side.cash_flows() {
             let balance = self.ledger.flow(account, Asset::Cash(party.currency), flow, amount)?;
             self.tables.cash_movements.push(CashMovementRow {

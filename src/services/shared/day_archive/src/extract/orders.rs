@@ -17,7 +17,8 @@ use crate::table::Text;
 /// these fields under the same names.
 macro_rules! with_terms {
     ($row:expr, $order:expr, $names:expr) => {{
-        let (row, order) = ($row, $order);
+        let row = $row;
+        let order = $order;
         let character = |byte| $names.character(byte);
         OrderRow {
             side: character(order.side),

@@ -44,7 +44,8 @@ impl Extractor {
 
     pub(super) fn currency_defined(&mut self, defined: &CurrencyDefined) {
         let currency = defined.currency;
-        let (code, cash_decimals) = (Word::new(&defined.code.0), defined.cash_decimals);
+        let code = Word::new(&defined.code.0);
+        let cash_decimals = defined.cash_decimals;
         let row = CurrencyRow { currency, code, cash_decimals };
         self.batch.currencies.insert(currency, row);
     }
@@ -80,7 +81,8 @@ impl Extractor {
     }
 
     pub(super) fn instrument_defined(&mut self, defined: &InstrumentDefined) {
-        let (instrument, rules) = (defined.header.instrument, defined.rules());
+        let instrument = defined.header.instrument;
+        let rules = defined.rules();
         // Only an open day has the instrument in its feed. Between two days prices are a preview.
         if rules.has_day_prices() && defined.header.feed_sequence != 0 {
             let DayPrices { reference: reference_price, limits } = defined.day_prices();
@@ -88,7 +90,8 @@ impl Extractor {
             let row = DayPricesRow { instrument, day, reference_price, low_limit, high_limit };
             self.batch.day_prices.insert((instrument, day), row);
         }
-        let (day, symbol) = (self.day, Word::new(&defined.symbol.0));
+        let day = self.day;
+        let symbol = Word::new(&defined.symbol.0);
         self.batch.symbols.insert((instrument, day), SymbolRow { instrument, day, symbol });
         let row = InstrumentRow {
             instrument,
@@ -108,7 +111,8 @@ impl Extractor {
 
     pub(super) fn tick_table_defined(&mut self, defined: &TickTableDefined) {
         for step in defined.steps.steps() {
-            let (tick_table, price) = (defined.table, step.from);
+            let tick_table = defined.table;
+            let price = step.from;
             let row = TickStepRow { tick_table, price, tick_size: step.tick };
             self.batch.tick_steps.insert((tick_table, price), row);
         }
@@ -121,15 +125,18 @@ impl Extractor {
     }
 
     pub(super) fn issue_defined(&mut self, defined: &IssueDefined) {
-        let (instrument, day, isin) =
-            (defined.header.instrument, self.day, Word::new(&defined.isin.0));
+        let instrument = defined.header.instrument;
+        let day = self.day;
+        let isin = Word::new(&defined.isin.0);
         self.batch.isins.insert((instrument, day), IsinRow { instrument, day, isin });
     }
 
     /// The other tables of the registry belong to other programs.
     pub(super) fn row_put(&mut self, row: &RowPut, origin: Origin<'_>) {
         let (action, details) = if let Some((firm, lei)) = row.lei() {
-            let (code, day, lei) = (Word::new(&firm.0), self.day, lei.unwrap_or_default().text());
+            let code = Word::new(&firm.0);
+            let day = self.day;
+            let lei = lei.unwrap_or_default().text();
             let details = json!({ "firm": firm.text(), "lei": lei });
             self.batch.leis.insert((firm, day), LeiRow { code, day, lei });
             ("LeiSet", details)

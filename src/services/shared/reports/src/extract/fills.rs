@@ -89,9 +89,11 @@ impl Extractor {
         self.settle(side)?;
         let Some((amendment, buyer, seller)) = amended else { return Ok(()) };
         let action = if amendment.is_bust { "busted" } else { "corrected" };
-        let (match_number, price, notional) =
-            (amendment.terms.match_number, buyer.new.price, buyer.new.notional);
-        let (buy_fee, sell_fee) = (buyer.new.fee, seller.new.fee);
+        let match_number = amendment.terms.match_number;
+        let price = buyer.new.price;
+        let notional = buyer.new.notional;
+        let buy_fee = buyer.new.fee;
+        let sell_fee = seller.new.fee;
         let row = AmendedRow { match_number, action, price, notional, buy_fee, sell_fee };
         self.batch.amended.insert(match_number, row);
         self.batch.amendments.push(AmendmentRow {
@@ -136,7 +138,8 @@ impl Extractor {
             Some(AssetKind::Shares) => Asset::Shares(event.header.instrument),
             None => return Err("a balance of neither cash nor shares".to_owned()),
         };
-        let (currency, instrument) = (columns_of(asset).0, event.header.instrument);
+        let currency = columns_of(asset).0;
+        let instrument = event.header.instrument;
         self.batch.state((account, asset, self.day), change, balance);
         if change != 0 {
             self.batch.transfers.push(TransferRow {

@@ -50,7 +50,8 @@ impl Extractor {
     /// Whether the event's firm is omitted. The few events without a firm are kept.
     pub(super) fn omits_firm(&mut self, origin: Origin<'_>) -> bool {
         let Omission { others, since, .. } = &mut self.omission;
-        let (firm, sequence) = (origin.header.firm, origin.sequence);
+        let firm = origin.header.firm;
+        let sequence = origin.sequence;
         if let Some(first) = since.get(&firm) {
             return sequence >= *first;
         }

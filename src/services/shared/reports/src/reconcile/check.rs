@@ -77,7 +77,8 @@ impl Check {
     ) -> Result<Reconciled, ReportError> {
         let days = Days::read(store)?;
         let day = days.get(self.day);
-        let (first, last) = (day.before.0 + 1, day.end.0);
+        let first = day.before.0 + 1;
+        let last = day.end.0;
         self.extractor.omit_as(store)?;
         let has_all_firms = self.extractor.omission.since.is_empty();
         let mut comparer = Comparer::new(store, (&days, day), self.done, see);

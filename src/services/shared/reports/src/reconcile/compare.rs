@@ -82,7 +82,8 @@ impl<'a, 'b> Comparer<'a, 'b> {
             batch.amended.remove(&MatchNumber(row.integer("match_number").cast_unsigned()));
             Ok(())
         })?;
-        let (table, columns) = (AmendedRow::TABLE, AmendedRow::COLUMNS);
+        let table = AmendedRow::TABLE;
+        let columns = AmendedRow::COLUMNS;
         let text = format!(
             "SELECT {} FROM {table} WHERE (match_number BETWEEN $1 AND $2 OR match_number IN \
              ({amended} BETWEEN $1 AND $2)) AND match_number NOT IN ({later}) ORDER BY 1",
@@ -300,7 +301,8 @@ impl Tables for Comparer<'_, '_> {
         &mut self,
         rows: impl ExactSizeIterator<Item = &'a R>,
     ) -> Result<(), ReportError> {
-        let (columns, key) = (R::COLUMNS, R::COLUMNS[0]);
+        let columns = R::COLUMNS;
+        let key = R::COLUMNS[0];
         let text = format!(
             "SELECT {} FROM {} WHERE {key} BETWEEN $1 AND $2 ORDER BY {key}",
             columns.join(", "),
@@ -308,12 +310,11 @@ impl Tables for Comparer<'_, '_> {
         );
         let (first, last) = self.events;
         let parameters = [first, last].map(|event| Value::Integer(event.cast_signed())).to_vec();
-        let (statement, rows) = (
-            self.store.within(Statement { text, parameters }, self.days),
-            rows.collect::<Vec<_>>(),
-        );
+        let statement = self.store.within(Statement { text, parameters }, self.days);
+        let rows = rows.collect::<Vec<_>>();
         // The fast path only finds out that all are equal.
-        let (mut left, mut are_equal) = (rows.iter(), true);
+        let mut left = rows.iter();
+        let mut are_equal = true;
         self.store.ask(&statement, &mut |found| {
             let mut cells = Equal(found.values().iter(), true);
             are_equal &= left.next().map(|row| row.put(&mut cells)).is_some() && cells.1;

@@ -56,7 +56,8 @@ pub fn reconcile(
     if days.is_empty() {
         return Err(ReportError::NoDay { database: database.clone() });
     }
-    let (places, mut all) = (Places { logs, archive, database }, Reconciled::default());
+    let places = Places { logs, archive, database };
+    let mut all = Reconciled::default();
     for day in days {
         store.require("", (day.number, day.number))?;
         let done = Check::begin(places, day)?.finish(places, &mut store, see)?;

@@ -46,7 +46,8 @@ pub(super) struct Chains {
 impl Chains {
     /// Returns the order that it replaces.
     pub(super) fn enter(&mut self, order: &Rc<Order>) -> Option<Rc<Order>> {
-        let (number, replaced) = (order.row.order_number, order.row.replaces.0);
+        let number = order.row.order_number;
+        let replaced = order.row.replaces.0;
         let leaves = i64::from(order.row.quantity.0);
         if leaves > 0 && !order.is_dead() {
             let executed = order.row.executed_before.0;
@@ -81,7 +82,8 @@ impl Chains {
         if action == "executed" {
             open.executed = open.executed.saturating_add(quantity.0);
         }
-        let (found, leaves) = (Some((Rc::clone(&open.order), open.executed)), i64::from(leaves.0));
+        let found = Some((Rc::clone(&open.order), open.executed));
+        let leaves = i64::from(leaves.0);
         let expected = match action {
             "restated" => return found,
             // A client may only take shares away.

@@ -39,7 +39,8 @@ impl Events {
                     lines.entered(&order, prior.as_deref());
                 }
                 Event::Changed(row) => {
-                    let (event, shares) = ((sequence, row.action), [row.quantity, row.leaves]);
+                    let event = (sequence, row.action);
+                    let shares = [row.quantity, row.leaves];
                     let found = self.chains.follow(event, row.order_number, shares);
                     let Some(((order, executed), lines)) = found.zip(lines.as_mut()) else {
                         continue;
@@ -47,7 +48,8 @@ impl Events {
                     lines.changed(&order, executed, row);
                 }
                 Event::Executed(row) => {
-                    let (event, shares) = ((sequence, "executed"), [row.quantity, row.leaves]);
+                    let event = (sequence, "executed");
+                    let shares = [row.quantity, row.leaves];
                     let found = self.chains.follow(event, row.order_number, shares);
                     let Some(((order, _), lines)) = found.zip(lines.as_mut()) else { continue };
                     lines.filled(&order, row);

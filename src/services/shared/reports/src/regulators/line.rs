@@ -197,7 +197,8 @@ impl Lines {
     pub(super) fn time(&mut self, name: &str, time: Nanos) -> &mut Self {
         let offset = if time <= self.before.0 { self.before.1 } else { self.offset };
         let local = Nanos(time.0.saturating_add_signed(offset));
-        let (second, nanos) = (local.second() % 86_400, local.0 % Nanos::SECOND.0);
+        let second = local.second() % 86_400;
+        let nanos = local.0 % Nanos::SECOND.0;
         let clock = second / 3_600 * 10_000 + second / 60 % 60 * 100 + second % 60;
         self.key(name).raw("\"").json(Date::of(local).number());
         // A leading 1 keeps the zeroes, and then becomes the separator.

@@ -35,7 +35,8 @@ pub(super) fn read(
     }
     store.require("orders order_identifiers order_events executions trades", day.span().days)?;
     store.require_orders(None, day.span().days)?;
-    let (mut batch, mut before) = (Batch::default(), day.before.0);
+    let mut batch = Batch::default();
+    let mut before = day.before.0;
     while before < day.end.0 {
         let number = day.number;
         let last = day.end.0.min(before + BATCH_EVENTS);

@@ -178,7 +178,9 @@ impl Reports {
         span: Span,
         mut see: impl FnMut(&Record<'_>, &mut Store) -> Result<(), ReportError>,
     ) -> Result<(), ReportError> {
-        let (location, mut kept, mut second) = (self.database.location().clone(), Vec::new(), None);
+        let location = self.database.location().clone();
+        let mut kept = Vec::new();
+        let mut second = None;
         let columns = self.movements(filter, closed, span, &mut |row| {
             if let Some(store) = &mut second {
                 return see(row, store);
@@ -201,7 +203,8 @@ impl Reports {
         span: Span,
         see: See<'_>,
     ) -> Result<Columns, ReportError> {
-        let (days, events) = (closed.number + 1, closed.end.0.cast_signed() + 1);
+        let days = closed.number + 1;
+        let events = closed.end.0.cast_signed() + 1;
         let span = Span { days: (days, span.days.1), events: (events, span.events.1) };
         // Executions have an index by account, which trades lack.
         let source = match self.database.require_orders(filter.account, span.days) {

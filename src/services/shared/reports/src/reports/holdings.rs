@@ -133,7 +133,8 @@ impl Holdings {
                 oldest.append(newest);
                 break;
             }
-            let (key, mut next) = ([self.account, instrument, *taken_day, self.closed_day], None);
+            let key = [self.account, instrument, *taken_day, self.closed_day];
+            let mut next = None;
             store.ask(&Statement::new(NEXT_LOTS, key), &mut |row| {
                 (*taken_day, next) = (row.integer("day"), Lots::parse(row.text("newest")));
                 Ok(())

@@ -55,7 +55,8 @@ impl Reports {
 
     fn link(&mut self, days: &Days, number: u64) -> Result<Link, ReportError> {
         let day = days.with_event(number);
-        let (span, mut found) = (Span { days: (day, days.last_word(day)), ..Span::ALL }, None);
+        let span = Span { days: (day, days.last_word(day)), ..Span::ALL };
+        let mut found = None;
         self.run_on(span, Statement::new(LINK, [number.cast_signed()]), &mut |row| {
             let columns = ["account", "replaces", "successor", "first"];
             found = Some(columns.map(|column| row.integer(column).cast_unsigned()));

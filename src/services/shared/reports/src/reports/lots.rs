@@ -94,10 +94,13 @@ impl Lots {
                 return;
             };
             let count = lot.shares.abs().min(rest.shares.abs());
-            let (there, here) = (lot.take(count), rest.take(count));
+            let there = lot.take(count);
+            let here = rest.take(count);
             let (buy, sale) = if shares < 0 { (there, here) } else { (here, there) };
             if let Some(proceeds) = sale.cash {
-                let (bought, sold, cost) = (buy.time, sale.time, buy.cash);
+                let bought = buy.time;
+                let sold = sale.time;
+                let cost = buy.cash;
                 see(Gain { bought, sold, shares: count, cost, proceeds });
             }
             if lot.shares == 0 {
@@ -138,14 +141,17 @@ impl Lots {
             return self.change(time, balance - before, (balance == 0).then_some(0), see);
         }
         // An old share has `old` units, and a new share `new` units.
-        let (old, new) = (i128::from(balance.abs()), i128::from(before.abs()));
+        let old = i128::from(balance.abs());
+        let new = i128::from(before.abs());
         let sign = balance.signum();
         // The share that is being made of fractions: its units so far, and their cash.
-        let (mut begun, mut begun_cash) = (0, Some(0));
+        let mut begun = 0;
+        let mut begun_cash = Some(0);
         for Lot { time, shares, cash } in mem::take(&mut self.open) {
             let units = i128::from(shares.abs()) * old;
             let head = if begun == 0 { 0 } else { units.min(new - begun) };
-            let (whole, tail) = ((units - head) / new, (units - head) % new);
+            let whole = (units - head) / new;
+            let tail = (units - head) % new;
             let head_cash = cash.map(|cash| part(cash, head, units));
             let mut rest = cash.zip(head_cash).map(|(cash, head)| cash - head);
             if head > 0 {

@@ -127,7 +127,8 @@ impl Reports {
         };
         let mut pages = Vec::new();
         let columns = loop {
-            let (day, mut page) = (parts.pop().unwrap_or(Span::NONE), Vec::new());
+            let day = parts.pop().unwrap_or(Span::NONE);
+            let mut page = Vec::new();
             require(&mut self.database, day)?;
             let filter = Filter { limit: Some(left), ..filter.clone() };
             let columns = self.run_within(read(day), statement(&filter, day), &mut |row| {

@@ -240,7 +240,8 @@ impl Reports {
         ask: impl Fn(&mut Self, Option<(u64, Nanos)>, See<'_>) -> Result<Columns, ReportError>,
     ) -> Result<Columns, ReportError> {
         loop {
-            let (first, mut page) = (self.first_kept(past)?, Vec::new());
+            let first = self.first_kept(past)?;
+            let mut page = Vec::new();
             let answer = ask(self, first, &mut |row: &Record<'_>| {
                 page.push(row.values().to_vec());
                 Ok(())
@@ -266,7 +267,8 @@ impl Reports {
              WHERE account = {}",
             past.account
         ))?;
-        let (entered, gone) = (days.with_event(order), omitted[0].max(days.first - 1));
+        let entered = days.with_event(order);
+        let gone = omitted[0].max(days.first - 1);
         let Some(day) = days.row(entered).filter(|_| entered <= gone) else { return Ok(None) };
         let carried = self.database.numbers(&format!(
             "SELECT order_number FROM order_conditions WHERE first_order = {} AND day > {gone} \
@@ -290,7 +292,8 @@ impl Reports {
         let mut chains = HashMap::<i64, Fills>::new();
         for mut values in page {
             let row = own.record(&values);
-            let (order, before) = (row.integer("order_number"), row.integer("executed_before"));
+            let order = row.integer("order_number");
+            let before = row.integer("executed_before");
             let own_shares = ["own_quantity", "own_executed"].map(|column| row.integer(column));
             if !is_quantity(before) || !own_shares.into_iter().all(is_quantity) {
                 return Err(self.database.damaged("orders")());
@@ -308,7 +311,8 @@ impl Reports {
             let busted_until = |event: i64| -> i64 {
                 fills.busts.iter().filter(|bust| bust.0 < event).map(|bust| bust.1).sum()
             };
-            let (busted, busted_before) = (busted_until(i64::MAX), busted_until(order));
+            let busted = busted_until(i64::MAX);
+            let busted_before = busted_until(order);
             let quantity = row.integer("own_quantity") + before - busted_before;
             let totals = [quantity, fills.executed, busted, busted_before, fills.value];
             values.extend(totals.map(Value::Integer));
@@ -330,7 +334,8 @@ impl Reports {
         let mut missing = before;
         let damaged = self.database.damaged("executions");
         self.run(&self.database.within(Statement::new(CHAIN, [order, day]), days), &mut |row| {
-            let (shares, bust) = (row.integer("quantity"), row.integer("bust"));
+            let shares = row.integer("quantity");
+            let bust = row.integer("bust");
             if !is_quantity(shares) || !is_price(row.integer("price")) {
                 return Err(damaged());
             }
@@ -448,7 +453,8 @@ fn integer(value: u64) -> i64 {
 impl Past {
     fn statement(&self, select: &str, sequence: &str, span: Span) -> Statement {
         let Self { account, instrument, order, events, times, limit } = self;
-        let (first, end) = (span.events.0, integer(events.end).min(span.events.1));
+        let first = span.events.0;
+        let end = integer(events.end).min(span.events.1);
         let [from, until] = [times.start.0, times.end.0].map(integer);
         let mut parameters = vec![i64::from(*account), first, end, from, until];
         let mut text = format!(

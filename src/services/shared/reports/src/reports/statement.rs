@@ -64,7 +64,8 @@ impl Reports {
                     LEFT JOIN instruments i ON i.instrument = b.instrument \
                     WHERE b.account = $1 AND b.{days} \
                     ORDER BY b.day, b.currency DESC, b.instrument";
-        let (mut lines, mut reached) = (Vec::new(), 0);
+        let mut lines = Vec::new();
+        let mut reached = 0;
         let statement = Statement::new(text.replace("{days}", &span.has_day()), [account.into()]);
         self.run(&statement, &mut |row| {
             reached = row.integer("reached");
@@ -107,7 +108,8 @@ impl Reports {
                     ORDER BY m.day, m.currency DESC, m.instrument, m.sequence, \
                     CASE WHEN m.kind = 'fee' THEN 1 ELSE 0 END, m.amount";
         self.run_on(span, Statement { text: text.to_owned(), parameters }, &mut |row| {
-            let (time, match_number) = (row.integer("time"), row.integer("match_number"));
+            let time = row.integer("time");
+            let match_number = row.integer("match_number");
             writer.go_to(KEY.map(|column| row.integer(column)), time)?;
             writer.movement(
                 time,

@@ -44,7 +44,8 @@ impl Store {
 
     /// Each row of the statement names something that is missing, the oldest first.
     fn refuse(&mut self, missing: &Statement) -> Result<(), ReportError> {
-        let (mut first, mut last) = (None, String::new());
+        let mut first = None;
+        let mut last = String::new();
         self.ask(missing, &mut |row| {
             let date = row.integer("date").try_into().ok().and_then(Date::from_number);
             last = date.map_or_default(|date| date.to_string());

@@ -167,7 +167,8 @@ impl Store {
 
     /// Rows of a table. `which` ends the statement.
     pub(crate) fn rows<R: Row>(&mut self, which: &str) -> Result<Vec<R>, ReportError> {
-        let (mut rows, damaged) = (Vec::new(), self.damaged(R::TABLE));
+        let mut rows = Vec::new();
+        let damaged = self.damaged(R::TABLE);
         self.ask(&select::<R>(which), &mut |row| {
             rows.push(R::get(row.values()).ok_or_else(&damaged)?);
             Ok(())

@@ -282,7 +282,8 @@ impl Tables for Writer<'_> {
 
 fn insert<R: Row>() -> String {
     let places: Vec<_> = (1..=R::COLUMNS.len()).map(|number| format!("?{number}")).collect();
-    let (columns, places) = (R::COLUMNS.join(", "), places.join(", "));
+    let columns = R::COLUMNS.join(", ");
+    let places = places.join(", ");
     format!("INSERT INTO {} ({columns}) VALUES ({places}) {}", R::TABLE, R::MERGE)
 }
 

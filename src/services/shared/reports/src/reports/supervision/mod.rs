@@ -183,8 +183,8 @@ impl Reports {
         let firms = self.database.rows::<FirmRow>("")?;
         let codes: BTreeMap<i64, _> =
             firms.iter().map(|row| (row.firm.0.into(), row.code.text())).collect();
-        let (columns, threshold) =
-            (report.columns(), threshold.unwrap_or(report.usual_threshold()));
+        let columns = report.columns();
+        let threshold = threshold.unwrap_or(report.usual_threshold());
         for (instrument, mut findings) in
             sums.findings(&mut self.database, report, threshold.into())?
         {

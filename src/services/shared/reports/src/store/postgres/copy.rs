@@ -47,7 +47,8 @@ impl Tables for Writer<'_, '_> {
         if rows.len() == 0 || !(self.is_wanted)(R::TABLE) {
             return Ok(());
         }
-        let (table, columns) = (R::TABLE, R::COLUMNS.join(", "));
+        let table = R::TABLE;
+        let columns = R::COLUMNS.join(", ");
         // Rows of events are new, because the transaction has locked the position. Only rows that
         // several events change go into a temporary table first.
         let staged = if R::MERGE.is_empty() { "" } else { "new_" };

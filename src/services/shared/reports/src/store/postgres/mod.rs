@@ -84,7 +84,9 @@ impl Postgres {
 
     fn new(server: &Server, location: &Location, is_read_only: bool) -> Self {
         let connection = || Connection::new(server, location, is_read_only);
-        let (first, second, events) = (connection(), connection(), (0, ANALYZED_FROM));
+        let first = connection();
+        let second = connection();
+        let events = (0, ANALYZED_FROM);
         Self { first, second, partitioned: 0, indexed: 0, events }
     }
 
@@ -352,7 +354,8 @@ fn write_orders(
         return Ok(());
     }
     let (day, stored) = from.map_or((1, 0), |from| (from.day, from.event_sequence));
-    let (day, stored) = (day.cast_signed(), stored.cast_signed());
+    let day = day.cast_signed();
+    let stored = stored.cast_signed();
     if found.is_some_and(|(sequence, _)| sequence > stored) {
         // A reporter was killed between the two transactions of a batch, and this one has another
         // end.
