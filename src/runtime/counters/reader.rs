@@ -2,6 +2,8 @@
 //!
 //! Reading never affects the node.
 
+use std::array;
+use std::ffi::CStr;
 use std::fs::{File, TryLockError};
 use std::io::{self, Read as _};
 use std::path::{Path, PathBuf};
@@ -143,9 +145,11 @@ impl CounterReader {
 
     fn name(&self, number: usize) -> String {
         let first = value_word(number) + 1;
-        let words = first..first + NAME_BYTES_MAX / size_of::<u64>();
-        let bytes: Vec<_> = words.flat_map(|word| self.words.load(word).to_le_bytes()).collect();
-        String::from_utf8_lossy(&bytes).trim_end_matches('\0').to_owned()
+        let words: [_; NAME_BYTES_MAX / size_of::<u64>()] =
+            array::from_fn(|index| self.words.load(first + index).to_le_bytes());
+        let bytes = words.as_flattened();
+        let name = CStr::from_bytes_until_nul(bytes).map_or(bytes, CStr::to_bytes);
+        String::from_utf8_lossy(name).into_owned()
     }
 }
 
