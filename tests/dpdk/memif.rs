@@ -2,7 +2,6 @@
 //! itself and sees all frames of the stack: there is no kernel between them that could answer, add
 //! or drop anything.
 
-use std::fs;
 use std::net::{Ipv4Addr, SocketAddrV4};
 use std::process::Command;
 use std::time::Instant;
@@ -16,6 +15,7 @@ use rialto::net::ipv4::{
 use rialto::net::stack::Counters;
 use rialto::net::udp::UdpHeader;
 use rialto::net::{ClientHost, DATAGRAM_BYTES_MAX, Device as _, DpdkDevice, Transport as _};
+use rialto_harness::process::mapped_files;
 
 use crate::LAB;
 use crate::lab::{
@@ -58,7 +58,10 @@ fn memif_carries_arp_pings_group_reports_and_the_longest_frames() {
 #[test]
 fn the_memory_of_dpdk_stays_mapped_when_the_last_port_is_closed() {
     apart(&[LAB], || {
-        let is_mapped = || fs::read_to_string("/proc/self/maps").unwrap().contains("memfd:nohuge");
+        let is_mapped = || {
+            let mut files = mapped_files(std::process::id());
+            files.any(|file| file.to_string_lossy().contains("memfd:nohuge"))
+        };
         let device = device("net_memif0,role=server,socket=rialto-lab");
         assert!(is_mapped());
         drop(device);

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::io;
 use std::path::PathBuf;
 
-use procfs::process::{MMapPath, Process, Stat, Status, Task};
+use procfs::process::{FDTarget, MMPermissions, MMapPath, Process, Stat, Status, Task, VmFlags};
 use rialto_protocol::types::Nanos;
 
 /// A thread of a process.
@@ -17,6 +17,8 @@ pub struct Thread {
     pub cpu_ns: u64,
     /// Minor and major ones.
     pub page_faults: u64,
+    /// Those that have waited for a disk.
+    pub major_faults: u64,
     /// Voluntary context switches.
     pub sleeps: u64,
     /// Involuntary context switches.
@@ -33,9 +35,15 @@ impl Thread {
             state: stat.state,
             cpu_ns: task.schedstat().map_or(0, |times| times.sum_exec_runtime),
             page_faults: stat.minflt + stat.majflt,
+            major_faults: stat.majflt,
             sleeps: status.voluntary_ctxt_switches?,
             preemptions: status.nonvoluntary_ctxt_switches?,
         })
+    }
+
+    /// The function of the kernel in which it sleeps.
+    pub fn wait_channel(&self) -> Option<String> {
+        open(self.id)?.wchan().ok()
     }
 }
 
@@ -114,6 +122,54 @@ pub fn mapped_files(process: u32) -> impl Iterator<Item = PathBuf> {
         MMapPath::Path(path) => Some(path),
         _ => None,
     })
+}
+
+/// A mapping of a process, with its sizes in bytes.
+#[derive(Clone, Debug)]
+pub struct Mapping {
+    pub file: Option<PathBuf>,
+    pub is_code: bool,
+    pub is_locked: bool,
+    pub size: u64,
+    pub resident: u64,
+    /// The resident part of a locked mapping, less the share of other processes in it.
+    pub locked: u64,
+}
+
+/// In the order of their addresses.
+pub fn mappings(process: u32) -> impl Iterator<Item = Mapping> {
+    let maps = open(process).and_then(|process| process.smaps().ok());
+    maps.into_iter().flatten().map(|map| Mapping {
+        file: if let MMapPath::Path(path) = map.pathname { Some(path) } else { None },
+        is_code: map.perms.contains(MMPermissions::EXECUTE),
+        is_locked: map.extension.vm_flags.contains(VmFlags::LO),
+        size: map.extension.map["Size"],
+        resident: map.extension.map["Rss"],
+        locked: map.extension.map["Locked"],
+    })
+}
+
+/// The inodes of its sockets.
+pub fn sockets(process: u32) -> impl Iterator<Item = u64> {
+    let files = open(process).and_then(|process| process.fd().ok()).into_iter().flatten();
+    files.flatten().filter_map(|file| match file.target {
+        FDTarget::Socket(inode) => Some(inode),
+        _ => None,
+    })
+}
+
+/// The inodes of the UDP sockets with this port, in this network namespace.
+pub fn udp_sockets(port: u16) -> Vec<u64> {
+    let all = procfs::net::udp().expect("/proc is mounted").into_iter();
+    all.filter(|socket| socket.local_address.port() == port).map(|socket| socket.inode).collect()
+}
+
+/// Whether this network namespace has a Unix socket of this name. An abstract one begins with `@`.
+pub fn has_unix_socket(name: &str) -> bool {
+    let all = procfs::net::unix().expect("/proc is mounted");
+    // The zeros that may pad an abstract name are shown as `@` too.
+    let mut paths = all.into_iter().filter_map(|socket| socket.path);
+    paths.any(|path| path.to_string_lossy().trim_end_matches('@') == name)
 }
 
 /// The states of its threads; see [`Thread::state`].

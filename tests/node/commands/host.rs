@@ -6,6 +6,7 @@ use std::os::unix::fs::PermissionsExt as _;
 use std::process::Command;
 
 use rialto::counters::CounterReader;
+use rialto_harness::process::{mappings, thread_named};
 use rialto_harness::{Logs, Node, Setup, Site, eventually, fails, must_say, succeeds};
 
 use crate::traffic::Traffic;
@@ -97,24 +98,6 @@ fn prefaulting() -> Site {
     site
 }
 
-/// The KiB that the node has locked, and those of its mapped log segments among them.
-fn locked_kib(node: &Node) -> (u64, u64) {
-    let maps = fs::read_to_string(format!("/proc/{}/smaps", node.process_id())).unwrap();
-    let mut all = 0;
-    let mut segments = 0;
-    let mut is_segment = false;
-    for line in maps.lines() {
-        if let Some(kib) = line.strip_prefix("Locked:") {
-            let kib: u64 = kib.trim().trim_end_matches(" kB").parse().unwrap();
-            all += kib;
-            segments += if is_segment { kib } else { 0 };
-        } else if !line.split(' ').next().unwrap().ends_with(':') {
-            is_segment = line.contains(".seg");
-        }
-    }
-    (all, segments)
-}
-
 #[test]
 fn the_heap_and_the_code_are_locked_where_the_host_allows_it_but_never_the_logs() {
     // Another program tries to lock more than a node does.
@@ -125,15 +108,16 @@ address = ctypes.byref(ctypes.c_char.from_buffer(memory))
 print(ctypes.CDLL(None).mlock2(address, ctypes.c_size_t(size), 1))  # MLOCK_ONFAULT";
     let is_allowed = succeeds(Command::new("python3").args(["-c", trial])).trim() == "0";
     let node = Node::start_at(prefaulting());
-    let (all, segments) = locked_kib(&node);
-    assert_eq!((all > 1_024, segments), (is_allowed, 0), "{all} KiB are locked");
+    let locked: Vec<_> = mappings(node.process_id()).filter(|it| it.locked > 0).collect();
+    let bytes: u64 = locked.iter().map(|mapping| mapping.locked).sum();
+    assert_eq!(bytes > 1 << 20, is_allowed, "{bytes} bytes are locked");
+    let mut files = locked.iter().filter_map(|mapping| mapping.file.as_ref());
+    assert_eq!(files.find(|file| file.to_string_lossy().contains(".seg")), None);
 
-    let maps = fs::read_to_string(format!("/proc/{}/smaps", node.process_id())).unwrap();
     // The first mapping with code is the program's.
-    let (_, code) = maps.split_once(" r-xp ").unwrap();
-    let field = |name| code.lines().find_map(|line| line.strip_prefix(name)).unwrap().trim();
-    assert_eq!(field("VmFlags:").split(' ').any(|flag| flag == "lo"), is_allowed);
-    assert!(!is_allowed || field("Rss:") == field("Size:"), "all of the code is in memory");
+    let code = mappings(node.process_id()).find(|mapping| mapping.is_code).unwrap();
+    assert_eq!(code.is_locked, is_allowed);
+    assert!(!is_allowed || code.resident == code.size, "all of the code is in memory");
 }
 
 #[test]
@@ -143,11 +127,7 @@ fn a_pin_that_is_removed_from_outside_is_reported_until_it_is_back() {
     let site = Site::new(&Setup { logs: Logs::OnDisk, ..Setup::default() });
     site.configure(&format!("placement.journal_core = {core}"));
     let node = Node::start_at(site);
-    let threads = fs::read_dir(format!("/proc/{}/task", node.process_id())).unwrap().flatten();
-    let is_journal = |thread: &fs::DirEntry| {
-        fs::read_to_string(thread.path().join("comm")).is_ok_and(|name| name == "journal\n")
-    };
-    let journal = threads.into_iter().find(is_journal).unwrap().file_name();
+    let journal = thread_named(node.process_id(), "journal").unwrap().id.to_string();
     let allow = |list: String| succeeds(Command::new("taskset").args(["-pc", &list]).arg(&journal));
     assert_eq!(node.stat("node.lost_pins"), 0);
 
@@ -174,7 +154,7 @@ fn a_node_that_may_not_lock_its_heap_locks_nothing_and_trades() {
     site.program = Some(program);
     let node = Node::start_at(site);
     node.site.await_log("the heap is not locked in memory");
-    assert_eq!(locked_kib(&node), (0, 0));
+    assert!(mappings(node.process_id()).all(|mapping| mapping.locked == 0));
     let traffic = Traffic::start(&node, 2);
     traffic.wait(100);
     traffic.finish();

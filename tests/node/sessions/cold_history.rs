@@ -3,16 +3,13 @@
 use std::fs::{self, File};
 
 use rialto::sys::disk::file::drop_cached;
+use rialto_harness::process::threads;
 use rialto_harness::{Broker, Logs, Node, Setup, wait_for};
 
 /// How often the node's threads with this name have waited for the disk.
 fn major_faults(node: &Node, name: &str) -> u64 {
-    let threads = fs::read_dir(format!("/proc/{}/task", node.process_id())).unwrap().flatten();
-    let states = threads.filter_map(|thread| fs::read_to_string(thread.path().join("stat")).ok());
-    let faults = |state: String| {
-        state.split_once(&format!("({name}) "))?.1.split(' ').nth(9)?.parse::<u64>().ok()
-    };
-    states.filter_map(faults).sum()
+    let named = threads(node.process_id()).filter(|thread| thread.name == name);
+    named.map(|thread| thread.major_faults).sum()
 }
 
 #[test]

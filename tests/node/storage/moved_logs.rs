@@ -4,6 +4,7 @@
 use std::fs;
 
 use rialto::event_store::Reader;
+use rialto_harness::process::children;
 use rialto_harness::{
     Broker, Logs, Node, Outcome as _, Running, Setup, eventually, installed, must_say, rialto, run,
     signal,
@@ -26,8 +27,7 @@ fn syncs_of_a_start(node: &Node) -> Vec<String> {
     let mut traced = Running::spawn(&mut strace, &node.site.disk.join("traced")).unwrap();
     let calls = || fs::read_to_string(&trace).unwrap_or_default();
     eventually("the node listens", || calls().contains("listen("));
-    let children = fs::read_to_string(format!("/proc/{0}/task/{0}/children", traced.id())).unwrap();
-    signal(children.trim().parse().unwrap(), "KILL");
+    signal(children(traced.id())[0], "KILL");
     traced.wait();
     let calls = calls();
     let before = calls.lines().take_while(|line| !line.contains("listen("));

@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use rialto::event_store::{Reader, write_out};
+use rialto_harness::process::mapped_files;
 use rialto_harness::{
     Broker, Logs, Node, STEADY_MS, Setup, eventually, fails, must_say, rialto, succeeds,
 };
@@ -165,9 +166,8 @@ fn a_leader_repairs_a_sector_that_a_joining_host_needs() {
         let (mut cluster, leader) = filled_cluster(3);
         let node = &cluster.nodes[leader];
         let segment = first_segment(&node.site.commands());
-        let maps = format!("/proc/{}/maps", node.process_id());
         eventually("the leader has unmapped the segment", || {
-            !fs::read_to_string(&maps).unwrap().contains(segment.to_str().unwrap())
+            mapped_files(node.process_id()).all(|file| file != segment)
         });
         let sector = BadSector::at(&segment, MIDDLE);
         let learner = cluster.start_learner();

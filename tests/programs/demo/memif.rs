@@ -7,7 +7,7 @@ use std::path::Path;
 use std::process::Command;
 
 use rialto::sys::scheduling::{CoreSet, thread_id};
-use rialto_harness::process::{command_line, family, is_running, thread_named};
+use rialto_harness::process::{command_line, family, has_unix_socket, is_running, thread_named};
 use rialto_harness::{Scratch, eventually, must_say, signal, succeeds};
 use serde_json::Value;
 
@@ -140,7 +140,7 @@ fn after_sigkill_no_process_or_socket_remains_and_the_next_demo_removes_the_logs
     let config = rialto::config::Config::load(&demo.directory.join("node.toml")).unwrap();
     let device = &config.service().unwrap().dpdk.device;
     let socket = format!("@{}", device.rsplit_once("socket=").unwrap().1);
-    let has_socket = || fs::read_to_string("/proc/net/unix").unwrap().contains(&socket);
+    let has_socket = || has_unix_socket(&socket);
     assert!(has_socket());
 
     let outer = demo.started.process.id();

@@ -1,8 +1,7 @@
 //! A venue that replicates and publishes over Aeron. All its hosts have the same `[recovery]`.
 
-use std::fs;
-
 use rialto_config::venue::Program;
+use rialto_harness::process::{sockets, udp_sockets};
 use rialto_harness::{Port, Running, Scratch, Transport, Venue, VenuePlan, eventually, rialto};
 
 #[test]
@@ -32,16 +31,9 @@ fn every_host_publishes_at_its_own_address_and_no_companion_gets_the_socket() {
     feed.stop();
 
     let link = venue.companion(1, Program::Link);
-    let udp = fs::read_to_string("/proc/net/udp").unwrap();
-    let sockets = udp.lines().filter(|line| line.contains(&format!(":{port:04X} ")));
-    let inodes =
-        sockets.map(|line| format!("socket:[{}]", line.split_whitespace().nth(9).unwrap()));
-    let inodes: Vec<_> = inodes.collect();
-    assert!(inodes.len() >= 3, "{udp}");
-    for file in fs::read_dir(format!("/proc/{link}/fd")).unwrap().flatten() {
-        let file = fs::read_link(file.path()).unwrap_or_default().display().to_string();
-        assert!(!inodes.contains(&file), "the link has {file}");
-    }
+    let of_feed = udp_sockets(port);
+    assert!(of_feed.len() >= 3, "{of_feed:?}");
+    assert_eq!(sockets(link).find(|socket| of_feed.contains(socket)), None, "the link has one");
 
     venue.broker("BETA01").offers(100, "ACME", "25.00");
     venue.kill(venue.leader());

@@ -4,6 +4,7 @@ use std::process::Command;
 
 use rialto_config::venue::Program;
 use rialto_event_store::manifest::{CLOSING, sessions};
+use rialto_harness::process::threads;
 use rialto_harness::{Scratch, Venue, VenuePlan, eventually, must_say, signal, succeeds};
 use rialto_protocol::types::{Date, Nanos};
 use rialto_runtime::agent::real_time;
@@ -100,11 +101,8 @@ fn a_reporter_that_is_killed_before_it_has_told_a_days_supervision_makes_it_agai
     venue.operate(&["day-end"]);
     let reporter = venue.companion(1, Program::Reporter);
     eventually("the day is compared", || {
-        let mut threads = std::fs::read_dir(format!("/proc/{reporter}/task")).unwrap().flatten();
-        threads.any(|thread| {
-            let place = std::fs::read_to_string(thread.path().join("wchan")).unwrap_or_default();
-            ["wait_for_partner", "fifo_open"].contains(&place.as_str())
-        })
+        let mut places = threads(reporter).filter_map(|thread| thread.wait_channel());
+        places.any(|place| ["wait_for_partner", "fifo_open"].contains(&place.as_str()))
     });
     std::fs::remove_file(pipe).unwrap();
     signal(reporter, "KILL");
