@@ -9,10 +9,10 @@ use rialto_protocol::types::command::{
     AccountOpen, AccountUpdate, CurrencyDefine, FirmDefine, InstrumentDefine, PortDefine,
 };
 use rialto_protocol::types::{
-    AccountId, AccountStatus, CurrencyCode, CurrencyId, Date, DayPrices, DisconnectPolicy, Epoch,
-    FirmCode, FirmId, HaltCause, InstrumentId, LINE_BYTES, ListingRules, OrderHandle, OuchVersion,
-    Phase, PortId, PortKind, Price, Quantity, Refusal, Rules, SelfMatchKey, SuspensionCauses,
-    Symbol, TickTable,
+    AccountId, AccountStatus, CASH_DECIMALS_MAX, CurrencyCode, CurrencyId, Date, DayPrices,
+    DisconnectPolicy, Epoch, FirmCode, FirmId, HaltCause, InstrumentId, LINE_BYTES, ListingRules,
+    OrderHandle, OuchVersion, Phase, PortId, PortKind, Price, Quantity, Refusal, Rules,
+    SelfMatchKey, SuspensionCauses, Symbol, TickTable,
 };
 use serde::{Deserialize, Serialize};
 
@@ -28,10 +28,6 @@ use super::{
     Limits, Listings, OpenOrders, Port, Rates, RecentMarks, RecentOrders, Stream, SymbolMessages,
     Table, Trading, UserRefNums, Wallet,
 };
-
-/// The most decimals of cash amounts: twice what any currency uses. An order whose value does not
-/// fit 64 bits with that many decimals is rejected.
-pub(super) const CASH_DECIMALS_MAX: u8 = 9;
 
 /// The state of the order manager: definitions, balances, open orders, limits and fees.
 #[derive(Debug)]

@@ -7,13 +7,13 @@
 //! commands could not lead to.
 
 use rialto_protocol::types::{
-    CurrencyId, Date, DayPrices, Epoch, FirmCode, FirmId, InstrumentId, ListingRules, OrderHandle,
-    Phase, PortKind, Price, Quantity, SelfMatchKey, SnapshotError, SnapshotReader, SnapshotWriter,
-    Symbol, TickTable, UserRefNum, consistent, notional,
+    CASH_DECIMALS_MAX, CurrencyId, Date, DayPrices, Epoch, FirmCode, FirmId, InstrumentId,
+    ListingRules, OrderHandle, Phase, PortKind, Price, Quantity, SelfMatchKey, SnapshotError,
+    SnapshotReader, SnapshotWriter, Symbol, TickTable, UserRefNum, consistent, notional,
 };
 use rialto_runtime::sys::memory::prefetch_in;
 
-use super::definitions::{CASH_DECIMALS_MAX, group_key};
+use super::definitions::group_key;
 use super::table::{is_name, name_key};
 use super::wallet::Activity;
 use super::{

@@ -2,7 +2,7 @@
 //! an oracle, and the rules of the event log.
 //!
 //! They see only commands, events and views, not how the engine works inside. With the
-//! feature `scenarios`, the tests of higher layers play their days through [`days`].
+//! feature `scenarios`, the tests of higher layers play their days through [`days`] and [`forging`].
 #![allow(clippy::unwrap_used, reason = "these are tests, their helpers too")]
 #![cfg_attr(not(test), allow(dead_code, unused_imports, reason = "built without the tests"))]
 
@@ -19,6 +19,7 @@ mod fast_path;
 mod feed;
 #[cfg(test)]
 mod forged;
+pub mod forging;
 #[cfg(test)]
 mod fuzz;
 #[cfg(test)]

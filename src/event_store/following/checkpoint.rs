@@ -31,6 +31,12 @@ impl Checkpoint {
         Self { path, settings }
     }
 
+    /// The file's path.
+    #[must_use]
+    pub fn path(&self) -> &Path {
+        &self.path
+    }
+
     /// The state, if the file is valid. Otherwise the reason is logged.
     #[must_use]
     pub fn read<T: DeserializeOwned>(&self) -> Option<T> {

@@ -13,11 +13,11 @@ use rialto_protocol::types::event::{
     SystemMessage, TimeZoneSet, TradingAction,
 };
 use rialto_protocol::types::{
-    ActionState, ActionTerms, AuctionCollar, FirmCode, FirmId, InstrumentId, Isin, Lei, Nanos,
-    Rules, SessionId, Symbol, Table, TickTable, Ticks,
+    ActionState, ActionTerms, AuctionCollar, CASH_DECIMALS_MAX, FirmCode, FirmId, InstrumentId,
+    Isin, Lei, Nanos, Rules, SessionId, Symbol, Table, TickTable, Ticks, stored,
 };
 use rialto_protocol::wire::itch::Listing;
-use serde::{Deserialize, Serialize};
+use serde::{Deserialize, Deserializer, Serialize};
 use zerocopy::{FromBytes, Immutable, IntoBytes};
 
 use super::books::{Books, VisibleOrder};
@@ -35,9 +35,11 @@ pub struct MarketView {
     day: Option<Day>,
     books: Books,
     /// By the instrument's number, which begins with 1.
+    #[serde(deserialize_with = "instruments")]
     instruments: Vec<Instrument>,
     by_symbol: HashMap<Symbol, InstrumentId>,
     /// The tick tables, in the order of their numbers.
+    #[serde(deserialize_with = "tick_tables")]
     tick_tables: Vec<Raw<TickTable>>,
     /// The names that replace the `display_symbol` of definitions.
     names: HashMap<InstrumentId, Box<str>>,
@@ -52,9 +54,24 @@ pub struct MarketView {
     firms: Firms,
     rules: Rules,
     /// While a day starts, the orders that the current command has carried.
+    #[serde(deserialize_with = "carried")]
     carried: Option<usize>,
     sequence: u64,
     time: Nanos,
+}
+
+fn instruments<'de, D: Deserializer<'de>>(input: D) -> Result<Vec<Instrument>, D::Error> {
+    stored::checked(input, |all: &Vec<Instrument>| {
+        all.iter().all(|instrument| instrument.price_decimals() <= CASH_DECIMALS_MAX)
+    })
+}
+
+fn tick_tables<'de, D: Deserializer<'de>>(input: D) -> Result<Vec<Raw<TickTable>>, D::Error> {
+    stored::checked(input, |all: &Vec<Raw<TickTable>>| all.iter().all(|Raw(it)| it.is_sound()))
+}
+
+fn carried<'de, D: Deserializer<'de>>(input: D) -> Result<Option<usize>, D::Error> {
+    stored::checked(input, |count: &Option<usize>| *count <= Some(Capacity::CARRIED_MAX))
 }
 
 /// A trading day, and the progress of its feed.
@@ -67,6 +84,7 @@ pub struct Day {
     /// Local midnight: the zero of the feed's timestamps.
     pub midnight: Nanos,
     /// Sequence number of the last feed message that the view includes.
+    #[serde(deserialize_with = "stored::number")]
     pub feed_sequence: u64,
     /// Whether the day has ended. The view keeps its last state until the next day begins.
     pub is_over: bool,

@@ -5,6 +5,11 @@ use std::fmt;
 use serde::{Deserialize, Serialize};
 use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout};
 
+/// The most decimals of cash amounts: twice what any currency uses. An order whose value does not
+/// fit 64 bits with that many decimals is rejected.
+#[doc(hidden)]
+pub const CASH_DECIMALS_MAX: u8 = 9;
+
 /// A price: an integer in units of 10^-`price_decimals` of the instrument's currency, as on the
 /// wire.
 ///

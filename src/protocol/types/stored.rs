@@ -6,7 +6,7 @@
 use serde::de::Error as _;
 use serde::{Deserialize, Deserializer};
 
-use super::{FrameChain, Position, STORED_NUMBER_LIMIT, STORED_TERM_LIMIT};
+use super::{CASH_DECIMALS_MAX, FrameChain, Position, STORED_NUMBER_LIMIT, STORED_TERM_LIMIT};
 
 /// Reads a value, and refuses it unless `is_possible`.
 ///
@@ -30,6 +30,22 @@ where
     D: Deserializer<'de>,
 {
     checked(input, |&number: &T| number.try_into().is_ok_and(|it| it < STORED_NUMBER_LIMIT))
+}
+
+/// Reads a number of an order's shares. The sum of two of them fits their type.
+///
+/// # Errors
+/// As [`checked`].
+pub fn shares<'de, D: Deserializer<'de>>(input: D) -> Result<u32, D::Error> {
+    checked(input, |&shares| shares <= u32::MAX / 2)
+}
+
+/// Reads the number of decimals of a price or of cash.
+///
+/// # Errors
+/// As [`checked`].
+pub fn decimals<'de, D: Deserializer<'de>>(input: D) -> Result<u8, D::Error> {
+    checked(input, |&decimals| decimals <= CASH_DECIMALS_MAX)
 }
 
 /// Reads a term.

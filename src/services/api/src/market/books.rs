@@ -47,6 +47,11 @@ pub(crate) fn find<'a>(view: &'a MarketView, symbol: &str) -> Result<&'a Instrum
     })
 }
 
+/// The checkpoint of the [`Books`].
+pub(super) fn checkpoint_in(directory: &Path) -> Checkpoint {
+    Checkpoint::new(directory.join("books-checkpoint"), String::new())
+}
+
 impl Books {
     fn empty(follower: Follower) -> Self {
         let ledger = Ledger::new(ledger::Settings {
@@ -132,10 +137,11 @@ impl Books {
 
     /// Writes a checkpoint if one is due.
     fn checkpoint(&self) -> Result<(), ViewError> {
-        if self.follower.is_checkpoint_due() {
-            self.follower.checkpoint(&(&self.ledger, self.tape.shortened(), &self.time_zone))?;
-        }
-        Ok(())
+        if self.follower.is_checkpoint_due() { self.save() } else { Ok(()) }
+    }
+
+    pub(super) fn save(&self) -> Result<(), ViewError> {
+        self.follower.checkpoint(&(&self.ledger, self.tape.shortened(), &self.time_zone))
     }
 }
 
@@ -147,10 +153,11 @@ impl BookFollower {
         directory: &Path,
         freshness: Arc<Freshness>,
     ) -> Result<(Self, Option<Position>), ViewError> {
-        let file = Checkpoint::new(directory.join("books-checkpoint"), String::new());
+        let file = checkpoint_in(directory);
         let directory = Some(directory.to_owned());
         let settings = TradeSettings { directory, tape_max: 0, ..TradeSettings::default() };
-        let (follower, saved) = Follower::resume(log.clone(), Some(settings), file, |_| None)?;
+        let objection = |(ledger, _, _): &(Ledger, Tape, String)| ledger.objection();
+        let (follower, saved) = Follower::resume(log.clone(), Some(settings), file, objection)?;
         let began = saved.is_none().then(|| follower.events().position());
         let mut books = match saved {
             Some((ledger, tape, time_zone)) => Books { follower, ledger, tape, time_zone },

@@ -29,7 +29,7 @@ pub(crate) struct PortLimits {
     name: Option<PortName>,
     port: Option<Raw<PortDefined>>,
     /// Each firm's maximum of open orders.
-    firm_orders: HashMap<FirmCode, u64>,
+    firm_orders: HashMap<FirmCode, u32>,
     /// The firms that the kill switch has stopped.
     stopped: HashSet<FirmCode>,
     /// The firms that prevent self-matches within each account.
@@ -120,7 +120,7 @@ impl PortLimits {
         match event {
             Event::DayStarted(_) => *self = Self::of_port(self.name),
             Event::FirmDefined(e) => {
-                self.firm_orders.insert(e.code, e.open_orders_max.into());
+                self.firm_orders.insert(e.code, e.open_orders_max);
                 // A firm's rule can be set once, and never changes after that.
                 if e.self_match_key == SelfMatchKey::Account.byte() {
                     self.by_account.insert(e.code);
@@ -141,7 +141,8 @@ impl PortLimits {
             }
             Event::VersionActivated(e) => self.rules = Rules::of(e.version),
             Event::OrderIdentified(e) if !self.rules.ids_have_a_window() => {
-                *self.ids.entry(e.account).or_default() += 1;
+                let used = self.ids.entry(e.account).or_default();
+                *used = used.saturating_add(1);
             }
             events! {
                 TermStarted DayEnded TimePassed SystemMessage Refused VenueLimitsSet StateConfirmed
@@ -185,7 +186,7 @@ impl PortLimits {
         let all = Subject::ALL;
         let of_firm = Subject { firm: port.firm, ..all };
         let of_port = Subject { port: port.name.upper(), ..all };
-        let firm_orders = self.firm_orders.get(&port.firm).copied().unwrap_or(0);
+        let firm_orders = self.firm_orders.get(&port.firm).map_or(0, |most| u64::from(*most));
 
         // An account for which the operator has set a limit needs no share: the engine bounds it.
         let own_limit = self.tightest(RiskKey::OpenOrders, &[all, Subject { account, ..all }], &[]);
@@ -302,7 +303,7 @@ mod tests {
 
     use super::*;
 
-    fn limits(open_orders_max: u64, message_rate_max: u32) -> PortLimits {
+    fn limits(open_orders_max: u32, message_rate_max: u32) -> PortLimits {
         let port = PortDefined { message_rate_max, ..PortDefined::new_zeroed() };
         let firm_orders = HashMap::from([(port.firm, open_orders_max)]);
         PortLimits { port: Some(Raw(port)), firm_orders, ..PortLimits::default() }

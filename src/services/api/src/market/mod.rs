@@ -5,6 +5,8 @@ pub(crate) mod books;
 pub(crate) mod day_start;
 pub(crate) mod fair_shares;
 mod follower;
+#[cfg(test)]
+mod long;
 pub(crate) mod pending;
 mod state;
 pub(crate) mod tape;

@@ -40,6 +40,14 @@ pub(crate) struct MarketSettings {
     pub(crate) shares_port: bool,
 }
 
+impl MarketSettings {
+    /// The checkpoint of the [`State`].
+    pub(super) fn checkpoint(&self) -> Checkpoint {
+        let valid_for = format!("{:?}", (self.port, self.tracks_accounts));
+        Checkpoint::new(self.directory.join("checkpoint"), valid_for)
+    }
+}
+
 #[derive(Debug)]
 pub(crate) struct State {
     follower: Follower,
@@ -90,9 +98,8 @@ impl State {
         let books_freshness = settings.lags.reader("api_books");
         let (books, books_began) =
             BookFollower::replay(&log, &settings.directory, books_freshness)?;
-        let valid_for = format!("{:?}", (settings.port, settings.tracks_accounts));
-        let file = Checkpoint::new(settings.directory.join("checkpoint"), valid_for);
-        let (mut follower, saved) = Follower::resume_orders(log, file, |_| None)?;
+        let objection = |saved: &Saved<Ledger, PortLimits>| saved.ledger.objection();
+        let (mut follower, saved) = Follower::resume_orders(log, settings.checkpoint(), objection)?;
         let saved = if let Some(saved) = saved {
             saved
         } else {
@@ -148,12 +155,12 @@ impl State {
 
     /// Writes a checkpoint if one is due. It needs no write lock, so requests go on meanwhile.
     pub(super) fn checkpoint(&self) -> Result<(), ViewError> {
-        if self.follower.is_checkpoint_due() {
-            let logged_term = self.logged_term;
-            let saved = Saved { ledger: &self.ledger, limits: &self.limits, logged_term };
-            self.follower.checkpoint(&saved)?;
-        }
-        Ok(())
+        if self.follower.is_checkpoint_due() { self.save() } else { Ok(()) }
+    }
+
+    pub(super) fn save(&self) -> Result<(), ViewError> {
+        let logged_term = self.logged_term;
+        self.follower.checkpoint(&Saved { ledger: &self.ledger, limits: &self.limits, logged_term })
     }
 
     pub(crate) fn view(&self) -> &MarketView {

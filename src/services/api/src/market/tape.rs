@@ -95,7 +95,7 @@ impl Tape {
         time: Nanos,
     ) {
         // A reader begins at the frame of a day's start, which can have other events before it.
-        if sequence != self.sequence + 1 {
+        if self.sequence != sequence - 1 {
             self.seen_from = Horizon { sequence, time };
         }
         match event {

@@ -495,7 +495,8 @@ impl ReportBuilder {
         let order = latest.as_ref().map_or(traded, |latest| latest.reference);
         let quantity = event.quantity.0;
         if latest.is_none_or(|latest| latest.end.is_some()) {
-            *orders.late_busts.entry(order).or_default() += quantity;
+            let late = orders.late_busts.entry(order).or_default();
+            *late = late.saturating_add(quantity);
         }
         let fill = orders.event_of_fill(account, match_number, traded);
         let exec_ref_id = self.saved.log.event_id(fill);

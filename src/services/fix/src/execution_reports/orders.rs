@@ -107,7 +107,7 @@ impl Orders {
         let mut order = order.clone();
         if order.busted > 0 {
             let late = self.late_busts.get(&order.reference).copied().unwrap_or(0);
-            let early = order.busted - late;
+            let early = order.busted.saturating_sub(late);
             order.quantity = order.quantity.saturating_sub(early);
             order.executed = order.executed.saturating_sub(early);
             order.busted = late;

@@ -9,7 +9,7 @@ use std::sync::Arc;
 use foldhash::HashMap;
 use rialto_broker::ledger::Order;
 use rialto_event_store::checkpoint::Raw;
-use rialto_protocol::types::{Nanos, PortId};
+use rialto_protocol::types::{Nanos, PortId, stored};
 use serde::{Deserialize, Serialize};
 
 use super::attendance::Attendance;
@@ -35,6 +35,7 @@ pub(crate) struct SavedState {
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
 pub(crate) struct LoggedLogin {
     /// The sequence in the port's stream at which its session began.
+    #[serde(deserialize_with = "stored::number")]
     pub(crate) first_sequence: u64,
     pub(crate) is_up: bool,
     /// Whether the rules of its time let a login keep the port's orders.
@@ -45,6 +46,7 @@ pub(crate) struct LoggedLogin {
 #[derive(Debug, Default, Serialize, Deserialize)]
 pub(crate) struct LogState {
     /// The sequence of the last event applied; while an event is applied, that of this event.
+    #[serde(deserialize_with = "stored::number")]
     pub(crate) sequence: u64,
     /// The log time of that event.
     pub(crate) time: Nanos,

@@ -102,7 +102,7 @@ impl MarketState {
         }
         fs::create_dir_all(&directory)?;
         let Resumed { mut follower, saved } = if is_startup {
-            checkpoint::resume(tail, &directory, &role, sessions)?
+            checkpoint::resume(tail.events(), &directory, &role, sessions)?
         } else {
             let follower = Follower::of_orders(day_since(tail.events(), Nanos::MAX)?);
             Resumed { follower, saved: None }

@@ -2,7 +2,7 @@
 //! internally and decimal strings externally, never floats.
 
 use rialto_market_data::views::{Candle, Instrument};
-use rialto_protocol::types::{Nanos, Price};
+use rialto_protocol::types::{Nanos, Price, stored};
 use rialto_text::decimal::trimmed;
 use serde::{Deserialize, Serialize};
 
@@ -10,8 +10,10 @@ use serde::{Deserialize, Serialize};
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Scale {
     /// Implied decimal places of the fixed-point integer.
+    #[serde(deserialize_with = "stored::decimals")]
     pub decimals: u8,
     /// Decimal places that are always printed: those of the tick size.
+    #[serde(deserialize_with = "stored::decimals")]
     pub shown: u8,
 }
 

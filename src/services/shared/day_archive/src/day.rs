@@ -344,3 +344,31 @@ impl Day {
         }
     }
 }
+
+#[cfg(test)]
+mod long {
+    use rialto_engine::tests::forging::{Logs, no_number_causes_a_panic, scratch};
+
+    use super::*;
+
+    fn first_day(logs: &Logs) -> Day {
+        let walk = |log| LogWalk::new(logs.directory(), &log, WalkStart::BEGINNING).unwrap();
+        Day::next(walk(logs.events()), walk(logs.commands())).unwrap().unwrap()
+    }
+
+    #[test]
+    fn no_number_in_a_checkpoint_causes_a_panic() {
+        let [noon, _evening, next_day] = Logs::of_scenario();
+        let folder = scratch();
+        let mut open = first_day(&noon);
+        let file = open.checkpoint(folder.path());
+        // The only part ends after the morning's trades.
+        open.part_events = open.begun + 40;
+        open.write(folder.path(), Cut::USUAL, &mut || false).unwrap_err();
+        no_number_causes_a_panic(&file, &[next_day], |logs| {
+            let mut day = first_day(logs);
+            day.resume(folder.path()).is_some()
+                && day.write(folder.path(), Cut::USUAL, &mut || false).is_ok()
+        });
+    }
+}

@@ -28,6 +28,7 @@ pub(crate) struct Names {
     /// Firm of each account.
     accounts: BTreeMap<u32, Text>,
     /// Texts of single characters, by byte.
+    #[serde(skip, default = "characters")]
     characters: Vec<Text>,
 }
 
@@ -40,7 +41,7 @@ impl Names {
             ports: nothing(),
             instruments: nothing(),
             accounts: BTreeMap::new(),
-            characters: (0..=u8::MAX).map(|byte| Text::of_record(&[byte])).collect(),
+            characters: characters(),
         }
     }
 
@@ -117,6 +118,10 @@ impl Names {
     pub(crate) fn character(&self, byte: u8) -> Text {
         self.characters[usize::from(byte)].clone()
     }
+}
+
+fn characters() -> Vec<Text> {
+    (0..=u8::MAX).map(|byte| Text::of_record(&[byte])).collect()
 }
 
 fn put(table: &mut Vec<Named>, number: usize, named: Named) {

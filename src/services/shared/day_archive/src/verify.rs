@@ -184,7 +184,7 @@ impl Sums {
 
     fn add(&mut self, account: i64, asset: &str, name: &str, amount: i64, balance: i64) {
         let sum = self.lines.entry((account, asset.to_owned(), name.to_owned())).or_default();
-        sum.amount += i128::from(amount);
+        sum.amount = sum.amount.saturating_add(amount.into());
         sum.balance = balance;
     }
 

@@ -49,7 +49,7 @@ impl Ledger {
     fn amend_fee(&mut self, party: AccountId, currency: CurrencyId, change: i64, sequence: u64) {
         if party == self.fee_account.id {
             self.fee_account.restated_at = Some(sequence);
-        } else if self.fee_account.restated_at.is_none_or(|at| at + 1 != sequence) {
+        } else if self.fee_account.restated_at.is_none_or(|at| at != sequence - 1) {
             self.credit_fee(currency, change, sequence);
         }
     }

@@ -6,7 +6,7 @@ use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::SubAssign;
 
-use rialto_protocol::types::{AccountId, CurrencyId, InstrumentId, OrderRef, Price};
+use rialto_protocol::types::{AccountId, CurrencyId, InstrumentId, OrderRef, Price, stored};
 use serde::{Deserialize, Serialize};
 
 use super::tariff::Denomination;
@@ -20,6 +20,7 @@ const MILLION: i128 = 1_000_000;
 pub(super) struct Hold {
     denomination: Denomination,
     /// The maker rate; 0 for a rebate, which holds nothing.
+    #[serde(deserialize_with = "stored::number")]
     rate: i32,
     /// The fee of earlier fills that rounding has not charged yet, in millionths of a cash unit.
     remainder: u32,
@@ -29,7 +30,7 @@ pub(super) struct Hold {
 }
 
 /// The sums of an account's holds. A sum is positive, or else has no entry.
-#[derive(Debug, Default, Serialize, Deserialize)]
+#[derive(Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Held {
     cash: BTreeMap<CurrencyId, i128>,
     shares: BTreeMap<InstrumentId, i64>,

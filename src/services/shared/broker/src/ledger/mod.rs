@@ -16,6 +16,7 @@
 
 mod account;
 mod amendments;
+mod consistency;
 mod continued;
 mod events;
 mod fees;
@@ -43,7 +44,7 @@ pub use notifications::{Answer, Change};
 pub use order::{Details, Order, Status};
 use rialto_protocol::types::{
     AccountId, ClientOrderId, CurrencyCode, CurrencyId, FirmId, Nanos, OrderRef, PortId, PortName,
-    Rules,
+    Rules, stored,
 };
 use serde::{Deserialize, Serialize};
 use spill::Spill;
@@ -131,8 +132,10 @@ pub struct Stamp {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Totals {
     /// Orders and replaces, accepted or rejected.
+    #[serde(deserialize_with = "stored::number")]
     pub orders: u64,
     /// Trades.
+    #[serde(deserialize_with = "stored::number")]
     pub trades: u64,
 }
 
@@ -142,6 +145,7 @@ pub struct Currency {
     /// Its code, such as `USD`.
     pub code: CurrencyCode,
     /// Decimals of its amounts.
+    #[serde(deserialize_with = "stored::decimals")]
     pub decimals: u8,
 }
 

@@ -3,7 +3,7 @@
 use rialto_protocol::types::event::{Accepted, EventHeader, Replaced};
 use rialto_protocol::types::{
     AccountId, CancelReason, ClOrdId, ClientOrderId, Conditions, InstrumentId, Lapse, Nanos,
-    OrderRef, OrderState, PortId, Price, Quantity, Side, Symbol, UserRefNum,
+    OrderRef, OrderState, PortId, Price, Quantity, Side, Symbol, UserRefNum, stored,
 };
 use serde::{Deserialize, Serialize};
 
@@ -45,14 +45,18 @@ pub struct Order {
     /// The minimum quantity; 0 = none.
     pub min_quantity: u32,
     /// The total quantity, including the fills of the orders it replaced.
+    #[serde(deserialize_with = "stored::shares")]
     pub quantity: u32,
     /// The executed quantity, including busted trades.
+    #[serde(deserialize_with = "stored::shares")]
     pub executed: u32,
     /// The notional of its fills, excluding busted trades.
     pub value: u128,
     /// The quantity of busted trades.
+    #[serde(deserialize_with = "stored::shares")]
     pub busted: u32,
     /// The open quantity.
+    #[serde(deserialize_with = "stored::shares")]
     pub leaves: u32,
     /// Its terminal status; `None` while it is open.
     pub end: Option<Status>,

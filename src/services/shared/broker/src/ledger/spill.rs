@@ -7,7 +7,7 @@ use std::thread::{self, JoinHandle};
 use std::time::{Duration, Instant};
 
 use foldhash::HashMap;
-use rialto_protocol::types::{AccountId, OrderRef, PortId};
+use rialto_protocol::types::{AccountId, OrderRef, PortId, stored};
 use serde::{Deserialize, Serialize};
 
 use super::store::{AccountFill, Rows, Store, Writer};
@@ -37,6 +37,7 @@ pub(super) struct Spill {
     /// The account of each fill in memory, oldest first.
     traded: Vec<AccountId>,
     /// The backlog at the last failed write. The next attempt waits until it has doubled.
+    #[serde(deserialize_with = "stored::number")]
     failed: usize,
     #[serde(skip)]
     write: Option<Write>,
@@ -131,6 +132,11 @@ impl Spill {
 
     pub(super) fn order(&self, order: OrderRef) -> Option<Entry> {
         self.stores.iter().find_map(|store| store.order(order))
+    }
+
+    /// Without a directory there is no backlog.
+    pub(super) const fn is_possible(&self) -> bool {
+        self.directory.is_some() || self.backlog() == 0
     }
 
     const fn backlog(&self) -> usize {

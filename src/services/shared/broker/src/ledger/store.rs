@@ -34,8 +34,7 @@ const TURN_ROWS: usize = 32;
 const FILTER_BITS: usize = if cfg!(test) { 64 } else { 64 << 20 };
 const FILTER_HASHES: u32 = 3;
 
-/// No order reaches these, and below them a further bust or correction cannot overflow.
-const BUSTED_LIMIT: u32 = 1 << 31;
+/// No order reaches this value, and below it a further fill or correction cannot overflow.
 const VALUE_LIMIT: u128 = 1 << 127;
 
 /// A row of one of the tables.
@@ -63,8 +62,7 @@ impl Row for Entry {
         // The busts of replaced orders are a part of each of these quantities.
         let totals = [order.asked_quantity, order.quantity, order.busted];
         totals.iter().all(|total| *total >= self.details.busted_before)
-            && order.executed.checked_add(order.leaves).is_some()
-            && order.busted < BUSTED_LIMIT
+            && (order.successor.is_none() || order.successor > order.reference)
             && order.value < VALUE_LIMIT
     }
 }

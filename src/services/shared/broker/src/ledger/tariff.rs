@@ -4,9 +4,10 @@ use foldhash::HashMap;
 use rialto_protocol::events;
 use rialto_protocol::types::event::{Event, EventHeader, FeeSet};
 use rialto_protocol::types::{
-    AccountId, Conditions, CurrencyId, FirmCode, FirmId, InstrumentId, RiskKey, RiskScope,
+    AccountId, CASH_DECIMALS_MAX, Conditions, CurrencyId, FirmCode, FirmId, InstrumentId, RiskKey,
+    RiskScope, stored,
 };
-use serde::{Deserialize, Serialize};
+use serde::{Deserialize, Deserializer, Serialize};
 
 use super::holds::Hold;
 use super::{Currency, Ledger};
@@ -37,7 +38,12 @@ pub struct FeeRates {
 pub(super) struct Denomination {
     pub(super) currency: CurrencyId,
     /// The number of cash units in a price unit.
+    #[serde(deserialize_with = "scale")]
     pub(super) scale: i64,
+}
+
+fn scale<'de, D: Deserializer<'de>>(input: D) -> Result<i64, D::Error> {
+    stored::checked(input, |scale| (0..=10_i64.pow(CASH_DECIMALS_MAX.into())).contains(scale))
 }
 
 /// The orders to which a collar applies. A blank field matches all.

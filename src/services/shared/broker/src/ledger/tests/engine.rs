@@ -56,6 +56,10 @@ impl Audit {
         for ledger in [&mut self.by_account, &mut self.by_port] {
             ledger.apply(&event, EventHeader::view(record).unwrap(), sequence, Nanos(sequence));
             ledger.discard_notifications();
+            // A checkpoint can be written after any event.
+            if sequence.is_multiple_of(16) {
+                assert_eq!(ledger.objection(), None);
+            }
         }
     }
 
