@@ -20,7 +20,7 @@ pub fn physical_cores() -> usize {
 /// The cores that this thread may use, grouped into the hyperthreads of each physical core.
 #[must_use]
 pub fn cores_by_physical_core() -> Vec<Vec<usize>> {
-    Cores::new().physical
+    Cores::new().physical.clone()
 }
 
 #[derive(Debug)]
@@ -82,6 +82,14 @@ impl Cores {
         let upper_half = self.physical.iter().rev().take(self.physical.len() / 2);
         self.reserved.extend(upper_half.filter_map(lock).take(count - self.reserved.len()));
         self.reserved.iter().flat_map(|(core, _)| core).copied().fold(self.all, CoreSet::without)
+    }
+}
+
+/// A node that begins anew replaces its process, which inherits the cores of the main thread. It
+/// would take the remaining ones for all that it has.
+impl Drop for Cores {
+    fn drop(&mut self) {
+        self.keep_free(0, &[]);
     }
 }
 
@@ -155,5 +163,15 @@ mod tests {
         for mut companion in companions {
             companion.wait().unwrap();
         }
+    }
+
+    #[test]
+    fn the_main_thread_has_all_its_cores_again_when_a_busy_node_ends() {
+        let (_machine, [mut node]) = nodes();
+        let all = node.all;
+        node.keep_free(1, &[]);
+        assert_eq!(CoreSet::of(thread_id()).unwrap() == all, node.physical.len() == 1);
+        drop(node);
+        assert_eq!(CoreSet::of(thread_id()).unwrap(), all);
     }
 }
