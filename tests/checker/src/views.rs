@@ -1,6 +1,8 @@
 //! Reads the databases and views of a host.
 
 use std::fs;
+use std::thread;
+use std::time::{Duration, Instant};
 
 use serde_json::Value;
 
@@ -10,6 +12,11 @@ use crate::log::Log;
 use crate::records::{DeskAction, FillRow, OrderRow, Time, Views, number};
 use crate::upkeep::{COPIES, date_of, numbered};
 
+/// After each end of a day, REST's history is unavailable until the reporter has stored that day. A
+/// long run has no time to read all views again for that.
+const HISTORY_WAIT: Duration = Duration::from_mins(2);
+const HISTORY_PAUSE: Duration = Duration::from_millis(500);
+const UNAVAILABLE: u16 = 503;
 /// Paths as a host sees them.
 const DATABASE: &str = "--database /var/lib/rialto/reporter/report.db";
 const ARCHIVE: &str = "/var/lib/rialto/archive";
@@ -32,11 +39,16 @@ pub(crate) fn read(shared: &Shared, host: u32, log: &Log, first_day: usize) -> V
 }
 
 fn read_rest(shared: &Shared, host: u32, from: Time, views: &mut Views) -> Result<(), Failure> {
+    let deadline = Instant::now() + HISTORY_WAIT;
     let all = |path: &str, rows: &str, (parameter, next): (&str, &str)| -> Result<_, Failure> {
         let (mut all, mut after) = (Vec::new(), Some(0));
         while let Some(at) = after {
             let path = format!("/v1/{path}?startTime={from}&limit=1000&{parameter}={at}");
             let (status, page) = shared.key.call(Some(host), ("GET", &path, ""), 60);
+            if status == UNAVAILABLE && Instant::now() < deadline {
+                thread::sleep(HISTORY_PAUSE);
+                continue;
+            }
             let rows = page[rows].as_array().ok_or_else(|| format!("{path}: {status} {page}"))?;
             all.extend_from_slice(rows);
             after = number(&page[next]);
