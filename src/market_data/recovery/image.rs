@@ -10,7 +10,7 @@ use crate::views::MarketView;
 
 /// A snapshot: everything published on the feed that still holds after a certain message.
 #[derive(Debug)]
-pub(super) struct Image {
+pub struct Image {
     pub(super) session: SessionId,
     /// The SoupBinTCP packets, concatenated.
     pub(super) packets: Vec<u8>,
@@ -27,7 +27,8 @@ impl Image {
     /// restrictions, every visible order as an Add Order message (best price first, then oldest
     /// first), and the sequence number of the feed's next message. Orders have the time of the
     /// snapshot; the other messages have the times at which the feed published them.
-    pub(super) fn of(view: &MarketView, price_decimals: u8) -> Option<Self> {
+    #[must_use]
+    pub fn of(view: &MarketView, price_decimals: u8) -> Option<Self> {
         let day = view.day()?;
         let since_midnight = |time: Nanos| time.since(day.midnight).0;
         let mut image = Self { session: day.session, packets: Vec::new() };

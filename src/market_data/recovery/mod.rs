@@ -15,6 +15,8 @@ mod snapshots;
 
 #[cfg(feature = "aeron")]
 pub use aeron_line::{AeronLine, AeronLineCounters, AeronLineParts};
+#[doc(hidden)]
+pub use image::Image;
 pub use requests::{Requests, RequestsConfig, RequestsCounters, open_requests};
 pub use second_line::SecondLineParts;
 pub use second_line::{SecondLine, open_second_line};

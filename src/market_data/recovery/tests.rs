@@ -158,26 +158,3 @@ fn a_snapshot_ends_with_the_number_of_the_feeds_next_message() {
     assert_eq!(kinds, "SRAAAG");
     assert_eq!(last, b"G                   6");
 }
-
-mod long {
-    use rialto_engine::tests::forging::{Logs, no_number_causes_a_panic, scratch};
-    use rialto_event_store::checkpoint::Checkpoint;
-
-    use super::*;
-
-    #[test]
-    fn no_number_in_a_checkpoint_of_the_snapshot_server_causes_a_panic() {
-        let logs = Logs::of_scenario();
-        let directory = scratch();
-        let file = Checkpoint::new(directory.path().join("checkpoint"), String::new());
-        let resume = |logs: &Logs| {
-            let (mut follower, saved) =
-                Follower::resume(logs.events(), None, file.clone(), |&()| None).unwrap();
-            let is_followed = follower.follow(usize::MAX).is_ok();
-            Image::of(follower.view(), PRICE_DECIMALS);
-            (follower, saved.is_some() && is_followed)
-        };
-        resume(&logs[0]).0.checkpoint(&()).unwrap();
-        no_number_causes_a_panic(&file, &logs, |logs| resume(logs).1);
-    }
-}

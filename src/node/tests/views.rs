@@ -290,3 +290,27 @@ fn some_of_them(trades: &Trades, id: InstrumentId, resolution: Resolution, all: 
     let found = trades.candles(id, resolution, later).unwrap();
     assert_eq!(found.len(), all.len() - all.len() / 2 - 1, "{resolution}");
 }
+
+mod long {
+    use rialto_engine::tests::forging::{Logs, no_number_causes_a_panic, scratch};
+    use rialto_market_data::recovery::Image;
+    use rialto_protocol::wire::itch::PRICE_DECIMALS;
+
+    use super::*;
+
+    #[test]
+    fn no_number_in_a_checkpoint_of_the_snapshot_server_causes_a_panic() {
+        let logs = Logs::of_scenario();
+        let directory = scratch();
+        let file = Checkpoint::new(directory.path().join("checkpoint"), String::new());
+        let resume = |logs: &Logs| {
+            let (mut follower, saved) =
+                Follower::resume(logs.events(), None, file.clone(), |&()| None).unwrap();
+            let is_followed = follower.follow(usize::MAX).is_ok();
+            let _image = Image::of(follower.view(), PRICE_DECIMALS);
+            (follower, saved.is_some() && is_followed)
+        };
+        resume(&logs[0]).0.checkpoint(&()).unwrap();
+        no_number_causes_a_panic(&file, &logs, |logs| resume(logs).1);
+    }
+}
