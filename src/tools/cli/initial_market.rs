@@ -79,16 +79,21 @@ fn recover_unless_begun(config: &Config, on_loss: OnLoss) -> Result<(), CliError
     if !may_be_founding && !is_blank_log(&config.logs().commands())? {
         return Ok(());
     }
-    let is_lone_venue = config.venue().is_some() && config.cluster().is_none();
-    match recover_log(config, on_loss) {
-        // The caller names the remedy of a lone venue, which has only one.
-        Err(NodeError::Store(StoreError::LogMissing { .. }))
-            if is_lone_venue && !may_be_founding =>
-        {
-            Ok(())
-        }
-        recovered => Ok(recovered?),
+    // The caller names the remedy of a lone venue, which has only one.
+    if config.venue().is_some() && !may_be_founding && lost_log(config)?.is_some() {
+        return Ok(());
     }
+    Ok(recover_log(config, on_loss)?)
+}
+
+/// The error of a lone node whose whole log is missing. Only a market can begin that log anew, so a
+/// start without one must fail before an accepted loss changes a file.
+pub(super) fn lost_log(config: &Config) -> Result<Option<NodeError>, CliError> {
+    if config.cluster().is_some() || !is_blank_log(&config.logs().commands())? {
+        return Ok(None);
+    }
+    let error = recover_log(config, OnLoss::RefuseIfAlone).err();
+    Ok(error.filter(|error| matches!(error, NodeError::Store(StoreError::LogMissing { .. }))))
 }
 
 #[expect(clippy::needless_pass_by_value, reason = "for `map_err`")]
@@ -154,9 +159,10 @@ impl<'a> InitialMarket<'a> {
             founding.exist() && (is_empty || (config.cluster().is_some() && !has_begun(config)?));
         if is_empty && !founds && config.cluster().is_none() {
             let why = format!(
-                "{}: the log of this venue is gone. If you have moved the venue, correct the paths \
-                 in host.toml. Otherwise bring the directory back, or move the venue's files away \
-                 and use `rialto restore` with a backup, which undoes all later trades",
+                "{}: the log of this venue is gone: no segment there has a command. If you have \
+                 moved the venue, correct the paths in host.toml. Otherwise bring the directory or \
+                 its missing segments back, or move the venue's files away and use `rialto \
+                 restore` with a backup, which undoes all later trades",
                 config.logs().commands().display()
             );
             return Err(io::Error::other(why).into());

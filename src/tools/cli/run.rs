@@ -20,7 +20,7 @@ use rialto_runtime::sys::memory;
 use rialto_runtime::sys::process::{die_with, ignore_hang_ups, leave_no_files};
 
 use super::host::{check_host, warn_of_memory_shortage};
-use super::initial_market::InitialMarket;
+use super::initial_market::{InitialMarket, lost_log};
 use super::log::start_shadow;
 use crate::CliError;
 
@@ -101,7 +101,10 @@ pub fn run(args: Args) -> Result<(), CliError> {
     let on_loss = OnLoss::at_start(args.new_incarnation);
     let initial = match (config.venue(), args.market.as_deref()) {
         (Some(_), market) => Some(InitialMarket::of_venue(&config, &path, market, on_loss)?),
-        (None, None) => None,
+        (None, None) => match lost_log(&config)? {
+            Some(error) => return Err(error.into()),
+            None => None,
+        },
         (None, Some(market)) => {
             let secrets = args.secrets.as_deref();
             Some(InitialMarket::new(&config, &path, market, secrets, on_loss)?)

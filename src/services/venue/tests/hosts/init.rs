@@ -131,6 +131,11 @@ fn a_lone_host_trades_after_one_command_and_keeps_its_companions_running() {
 
     // A host that has lost its log does not begin the market again.
     venue.stop(1);
+    let commands = venue.directory(1).join("logs/commands");
+    fs::remove_file(commands.join("00000000.seg")).unwrap();
+    let refusal = fails(&mut venue.command(1, &["run", "--new-incarnation"]));
+    must_say(&refusal, &["log of this venue is gone", "missing segments"]);
+    assert!(commands.join("journal").exists(), "a start that is refused changes nothing");
     fs::remove_dir_all(venue.directory(1).join("logs")).unwrap();
     must_say(&fails(&mut venue.command(1, &["run"])), &["log of this venue is gone", "restore"]);
 }
