@@ -5,14 +5,14 @@
 
 use std::collections::VecDeque;
 use std::fs::{File, Metadata};
-use std::io::{self, Write as _};
+use std::io::{self, BufWriter, Write as _};
 use std::os::unix::fs::{FileExt as _, MetadataExt as _};
 use std::path::{Path, PathBuf};
 
 use rialto_protocol::types::Position;
 use rialto_runtime::sys::disk::atomic_file::{UNRESTRICTED, replace_with};
 use rialto_runtime::sys::disk::file;
-use rialto_runtime::sys::disk::uncached::{open_for_direct_writes, open_for_durable_writes};
+use rialto_runtime::sys::disk::uncached::open_for_durable_writes;
 use zerocopy::{FromZeros as _, IntoBytes as _};
 
 use super::format::{
@@ -24,8 +24,6 @@ use crate::StoreError;
 
 /// Blocks in the longest write. If a write takes 2 ms, this allows ten times the peak rate.
 const WRITE_BLOCKS_MAX: usize = 256;
-/// Blocks in each write of a new file: 4 MiB, so that a distant disk is waited for only 16 times.
-const CREATE_BLOCKS: usize = 1_024;
 
 /// The journal file, open for writing.
 pub(super) struct JournalFile {
@@ -203,19 +201,14 @@ fn is_reusable(path: &Path, file_bytes: u64) -> bool {
 /// Atomically creates a file of empty sectors with valid checksums. All its blocks are written, so
 /// that a later write changes no metadata that the file system would have to commit.
 fn create(path: &Path, file_blocks: usize) -> io::Result<()> {
-    let unfinished = path.with_extension("new");
-    replace_with(path, &unfinished, UNRESTRICTED, |file| {
+    replace_with(path, &path.with_extension("new"), UNRESTRICTED, |file| {
         file::allocate(file, (file_blocks * BLOCK_BYTES) as u64)?;
-        // New pages of the cache would take longer to allocate than to write.
-        let mut direct = open_for_direct_writes(&unfinished)?;
-        let mut buffer = vec![Block::new_zeroed(); CREATE_BLOCKS];
-        for first in (0..file_blocks).step_by(CREATE_BLOCKS) {
-            let blocks = &mut buffer[..CREATE_BLOCKS.min(file_blocks - first)];
-            for (number, block) in (first..).zip(&mut *blocks) {
-                block.seal(number);
-            }
-            direct.write_all(blocks.as_bytes())?;
+        let mut file = BufWriter::with_capacity(1 << 20, file);
+        let mut block = Block::new_zeroed();
+        for number in 0..file_blocks {
+            block.seal(number);
+            file.write_all(block.as_bytes())?;
         }
-        Ok(())
+        file.flush()
     })
 }
