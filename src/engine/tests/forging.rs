@@ -1,5 +1,5 @@
-//! A checksum does not prove that the numbers of a stored state are in range. The tests of snapshots
-//! and checkpoints replace each number by extreme ones, and continue a trading day from the result.
+//! A checksum does not prove that the numbers of a stored state are in range. The tests of
+//! snapshots and checkpoints replace each by extreme ones, and continue a day from the result.
 #![allow(missing_debug_implementations, clippy::pedantic, reason = "for tests alone")]
 
 use std::collections::BTreeMap;
@@ -172,8 +172,8 @@ pub fn scratch() -> tempfile::TempDir {
     tempfile::tempdir_in("/dev/shm").unwrap()
 }
 
-/// Forges each number of the checkpoint in `file`, with a valid seal. `resume` starts a program from
-/// it on each of the `logs` in turn, and says whether the program has used the checkpoint.
+/// Forges each number of the checkpoint in `file`, with a valid seal. `resume` starts a program
+/// from it on each of the `logs` in turn, and says whether the program has used the checkpoint.
 pub fn no_number_causes_a_panic(file: &Checkpoint, logs: &[Logs], resume: impl Fn(&Logs) -> bool) {
     const SEAL_BYTES: usize = 8;
     let directory = file.path().parent().unwrap();

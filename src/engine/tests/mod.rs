@@ -1,8 +1,8 @@
 //! Tests of the engine as a whole: scenarios in the notation of `tests/golden`, a naive exchange as
 //! an oracle, and the rules of the event log.
 //!
-//! They see only commands, events and views, not how the engine works inside. With the
-//! feature `scenarios`, the tests of higher layers play their days through [`days`] and [`forging`].
+//! They see only commands, events and views, not how the engine works inside. With the feature
+//! `scenarios`, the tests of higher layers play their days through [`days`] and [`forging`].
 #![allow(clippy::unwrap_used, reason = "these are tests, their helpers too")]
 #![cfg_attr(not(test), allow(dead_code, unused_imports, reason = "built without the tests"))]
 
