@@ -136,10 +136,10 @@ pub struct Mapping {
     pub locked: u64,
 }
 
-/// In the order of their addresses.
+/// The mappings of a process that must be running, in the order of their addresses.
 pub fn mappings(process: u32) -> impl Iterator<Item = Mapping> {
     let maps = open(process).and_then(|process| process.smaps().ok());
-    maps.into_iter().flatten().map(|map| Mapping {
+    maps.expect("the process runs").into_iter().map(|map| Mapping {
         file: if let MMapPath::Path(path) = map.pathname { Some(path) } else { None },
         is_code: map.perms.contains(MMPermissions::EXECUTE),
         is_locked: map.extension.vm_flags.contains(VmFlags::LO),
@@ -149,9 +149,9 @@ pub fn mappings(process: u32) -> impl Iterator<Item = Mapping> {
     })
 }
 
-/// The inodes of its sockets.
+/// The inodes of the sockets of a process that must be running.
 pub fn sockets(process: u32) -> impl Iterator<Item = u64> {
-    let files = open(process).and_then(|process| process.fd().ok()).into_iter().flatten();
+    let files = open(process).and_then(|process| process.fd().ok()).expect("the process runs");
     files.flatten().filter_map(|file| match file.target {
         FDTarget::Socket(inode) => Some(inode),
         _ => None,

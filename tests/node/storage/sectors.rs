@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use rialto::event_store::{Reader, write_out};
-use rialto_harness::process::mapped_files;
+use rialto_harness::process::mappings;
 use rialto_harness::{
     Broker, Logs, Node, STEADY_MS, Setup, eventually, fails, must_say, rialto, succeeds,
 };
@@ -167,7 +167,7 @@ fn a_leader_repairs_a_sector_that_a_joining_host_needs() {
         let node = &cluster.nodes[leader];
         let segment = first_segment(&node.site.commands());
         eventually("the leader has unmapped the segment", || {
-            mapped_files(node.process_id()).all(|file| file != segment)
+            mappings(node.process_id()).all(|mapping| mapping.file.as_ref() != Some(&segment))
         });
         let sector = BadSector::at(&segment, MIDDLE);
         let learner = cluster.start_learner();

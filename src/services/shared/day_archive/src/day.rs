@@ -362,7 +362,7 @@ mod long {
         let folder = scratch();
         let mut open = first_day(&noon);
         let file = open.checkpoint(folder.path());
-        // The only part ends after the morning's trades.
+        // A part must end before noon, because only that writes a checkpoint.
         open.part_events = open.begun + 40;
         open.write(folder.path(), Cut::USUAL, &mut || false).unwrap_err();
         no_number_causes_a_panic(&file, &[next_day], |logs| {
