@@ -17,7 +17,7 @@ pub struct Thread {
     pub cpu_ns: u64,
     /// Minor and major ones.
     pub page_faults: u64,
-    /// Those that have waited for a disk.
+    /// The page faults that had to read from a disk.
     pub major_faults: u64,
     /// Voluntary context switches.
     pub sleeps: u64,

@@ -51,11 +51,11 @@ pub(crate) fn write(follower: &Follower, reports: &ReportBuilder) -> Result<(), 
 }
 
 fn save(follower: &Follower, reports: &ReportBuilder) -> Result<(), ViewError> {
-    let save = |session: &Arc<Session>| {
+    let saved = |session: &Arc<Session>| {
         let recalled = session.journal.save_recall_position();
         SavedSession { recalled, state: session.lock_state().save() }
     };
-    let sessions = reports.sessions.iter().map(|it| reports.role.serves(it).then(|| save(it)));
+    let sessions = reports.sessions.iter().map(|it| reports.role.serves(it).then(|| saved(it)));
     follower.checkpoint(&Contents { state: &reports.saved, sessions: sessions.collect() })
 }
 
