@@ -101,10 +101,10 @@ mod tests {
         network::rate_limit network::connections network::proxies network::relay \
         network::host_allowlist network::low_priority network market::term market::pending \
         market::tape market::fair_shares market::books market::day_start market order_entry \
-        databases::onboarding databases::history databases views hub hub::open_streams app \
-        app::reload app::rows admission rest stream::publisher stream server::openapi \
-        server::page server::router server commands::link commands::key commands::migrate \
-        commands::serve::args commands::serve commands main";
+        databases::onboarding databases::history databases views market::long hub \
+        hub::open_streams app app::reload app::rows admission rest stream::publisher stream \
+        server::openapi server::page server::router server commands::link commands::key \
+        commands::migrate commands::serve::args commands::serve commands main";
 
     /// The place in [`LAYERS`] of the innermost module that contains `path`.
     fn rank(path: &str) -> usize {
