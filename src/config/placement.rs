@@ -165,7 +165,7 @@ pub(super) fn validate(
     for (index, thread) in threads.iter().enumerate() {
         let key = format!("placement.threads[{index}]");
         let agents = format!("{key}.agents");
-        let value = format!("[{}]", names(&thread.stages));
+        let value = format!("[{}]", joined_names(&thread.stages));
         source.rule(!thread.stages.is_empty(), &agents, &value, "must name at least one agent")?;
         for stage in &thread.stages {
             let place = left.iter().position(|wanted| wanted == stage);
@@ -180,7 +180,7 @@ pub(super) fn validate(
             left.swap_remove(place);
             placed.push(*stage);
         }
-        let rule = format!("must be in pipeline order: {}", names(stages));
+        let rule = format!("must be in pipeline order: {}", joined_names(stages));
         source.rule(thread.stages.is_sorted(), &agents, &value, rule)?;
         let rule = "order_entry_tls must not share a thread with order_entry, sequencer or engine, \
                     because TLS handshakes would delay orders";
@@ -194,11 +194,11 @@ pub(super) fn validate(
         }
     }
     placed.sort();
-    let rule = format!("must place each agent once: {}", names(stages));
-    source.rule(left.is_empty(), "placement.threads", format!("[{}]", names(&placed)), rule)
+    let rule = format!("must place each agent once: {}", joined_names(stages));
+    source.rule(left.is_empty(), "placement.threads", format!("[{}]", joined_names(&placed)), rule)
 }
 
-fn names(stages: &[Stage]) -> String {
+fn joined_names(stages: &[Stage]) -> String {
     stages.iter().map(|stage| stage.name()).collect::<Vec<_>>().join(", ")
 }
 

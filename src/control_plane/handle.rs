@@ -151,7 +151,7 @@ impl ControlPlane {
     /// Without [`Self::venue`].
     #[must_use]
     pub fn local_writer(&self) -> Writer {
-        self.writer_to(Venue::own)
+        self.writer_to(Venue::own_address)
     }
 
     fn writer_to(&self, address: fn(&Venue, Endpoint) -> SocketAddrV4) -> Writer {

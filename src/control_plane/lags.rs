@@ -115,7 +115,7 @@ impl Lags {
 
     /// Counts a request that the program has rejected by itself.
     pub fn note_reject(&self, port: PortName) {
-        lock(&self.rejects).note(port, since_boot());
+        lock(&self.rejects).count_reject(port, since_boot());
     }
 
     /// Says whether the program's ports can log in now. Until they can, the node extends their

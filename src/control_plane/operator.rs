@@ -70,7 +70,8 @@ pub(crate) fn retry<T>(
 pub fn leader_admin(config: &Config) -> Result<SocketAddr, Error> {
     let venue = config.venue().ok_or(Error::NoVenue)?;
     let is_here = leader(config)? == config.node().id;
-    Ok(if is_here { venue.own(Endpoint::Admin) } else { venue.leader(Endpoint::Admin) }.into())
+    Ok(if is_here { venue.own_address(Endpoint::Admin) } else { venue.leader(Endpoint::Admin) }
+        .into())
 }
 
 /// Logs in at the leader, on a port whose secret is derived from the cluster key.

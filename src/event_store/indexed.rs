@@ -195,7 +195,7 @@ impl IndexedWriter {
     }
 
     fn note_appended(&mut self, header: &FrameHeader) {
-        self.starts.note(header.start);
+        self.starts.count_frame(header.start);
         if self.recent.len() == RECENT_MAX {
             self.recent.pop_front();
         }
@@ -406,7 +406,7 @@ impl FrameStarts {
             starts.last = header(first_checked).index - 1;
         }
         for &start in checked {
-            starts.note(start);
+            starts.count_frame(start);
         }
         starts
     }
@@ -417,7 +417,7 @@ impl FrameStarts {
     }
 
     /// Counts the next frame, and marks it if a mark is due.
-    fn note(&mut self, start: Position) {
+    fn count_frame(&mut self, start: Position) {
         self.last += 1;
         let is_due = self.marks.back().is_none_or(|mark| self.last >= mark.index + self.spacing);
         if is_due || begins_segment(start, self.segment_bytes) {
@@ -503,7 +503,7 @@ mod tests {
     fn starts(last: u64) -> FrameStarts {
         let mut starts = FrameStarts::after(&FrameChain::empty(SEGMENT));
         for index in 1..=last {
-            starts.note(start(index));
+            starts.count_frame(start(index));
         }
         starts
     }
@@ -517,7 +517,7 @@ mod tests {
             starts.truncate(last);
             check(&starts, 0, last, SPACING);
         }
-        starts.note(start(1));
+        starts.count_frame(start(1));
         check(&starts, 0, 1, SPACING);
         assert_eq!(starts.marked_before(start(1)), 0);
     }

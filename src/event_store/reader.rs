@@ -647,7 +647,7 @@ pub(crate) fn frame_at<'a>(
         });
         match frame {
             Ok(frame) => {
-                segment.hints.note(start);
+                segment.hints.record_start(start);
                 return Ok(frame);
             }
             Err(damage) => log.await_repair(start, damage)?,

@@ -191,7 +191,7 @@ impl Writer {
         let extent = extent(&frozen)?;
         let mut whole = WholeCommands::new();
         let mut recovered = recover(&frozen, options.expectation(committed), &mut |header| {
-            whole.note(header);
+            whole.add_frame(header);
             progress(header.start, extent);
         })?;
         let end = recovered.chain.end;
@@ -372,7 +372,7 @@ impl Writer {
                 .is_some_and(|payload| Frame { header, payload }.rare_events().next().is_none());
             self.memory.note_frame(start..self.chain.end, is_routine);
         }
-        self.segment.hints.note(start);
+        self.segment.hints.record_start(start);
         self.memory.prefetch(&self.segment.memory, self.chain.end, PREFETCH_LINES);
     }
 
@@ -618,7 +618,7 @@ impl WholeCommands {
         Self { end: Position::FIRST, last_index: 0, last_end: Position::FIRST }
     }
 
-    fn note(&mut self, header: &FrameHeader) {
+    fn add_frame(&mut self, header: &FrameHeader) {
         if !may_continue(header) {
             self.end = frame_end(header);
         } else if header.index > self.last_index {

@@ -274,7 +274,7 @@ impl PeriodicWork {
                 if let Some(key_ring) = &mut self.key_ring {
                     key_ring.learn(record.lines);
                 }
-                self.exchange.note(record.lines)?;
+                self.exchange.learn_event(record.lines)?;
                 match Event::parse(record.lines) {
                     Ok(Event::DayStarted(day)) => {
                         self.awaits_first_day = false;
@@ -290,10 +290,10 @@ impl PeriodicWork {
                         self.health.day_open = false;
                         self.sync_commits_from = Some(Instant::now() + SWITCH_DELAY);
                     }
-                    Ok(Event::EntrySwitched(switched)) => self.disk.note(switched),
+                    Ok(Event::EntrySwitched(switched)) => self.disk.learn_switch(switched),
                     Ok(Event::StateConfirmed(confirmed)) => {
                         if let Some(observing) = &mut self.observing {
-                            observing.note(confirmed);
+                            observing.record_equal_state(confirmed);
                         }
                     }
                     Ok(

@@ -246,7 +246,7 @@ impl Shares {
     }
 
     /// Records the state after a duty cycle.
-    fn note(&mut self, now: Vec<usize>) {
+    fn record_cycle(&mut self, now: Vec<usize>) {
         let took: Vec<_> = now.iter().zip(&self.last).map(|(now, last)| now - last).collect();
         assert!(took.iter().all(|&took| took <= self.turn), "in one duty cycle: {took:?}");
         let turns = took.iter().filter(|&&took| took > 0).count();
@@ -295,7 +295,7 @@ fn replays_advance_equally_and_live_sessions_are_answered_in_the_same_cycle() {
             assert!(cycles < CYCLES_MAX, "{:?}", shares.last);
             world.sends(live, &order(cycles));
             world.cycle(&mut |lines| {
-                shares.note(heard(lines, count));
+                shares.record_cycle(heard(lines, count));
                 if shares.last.iter().all(|&heard| heard < PAST) {
                     shares.must_be_equal();
                     together += 1;
@@ -326,7 +326,7 @@ fn reused_slot_does_not_inherit_turns_of_a_waiting_replay() {
     let mut together = 0;
     while shares.last.iter().all(|&heard| heard < PAST) {
         world.cycle(&mut |lines| {
-            shares.note(heard(lines, MANY));
+            shares.record_cycle(heard(lines, MANY));
             if shares.last.iter().all(|&heard| heard < PAST) {
                 shares.must_be_equal();
                 together += 1;

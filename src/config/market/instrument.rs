@@ -24,7 +24,7 @@ impl Market {
         let unique = !self.places.contains_key(&symbol);
         keys.rule(unique, "symbol", quoted(&table.symbol), "is defined twice")?;
 
-        let (display_symbol, long_name) = listing::names(keys, table)?;
+        let (display_symbol, long_name) = listing::short_and_long_name(keys, table)?;
 
         let currency = self.known_currency(keys, "currency", &table.currency)?;
         let decimals = table.price_decimals;

@@ -171,7 +171,7 @@ pub(super) fn rules(keys: &Keys, table: &InstrumentTable) -> Result<ListingRules
 
 /// The 16 ASCII characters that the definition has of an instrument's name, and the name itself if
 /// they are not all of it. Programs that know no long names show its beginning, or the symbol.
-pub(super) fn names(
+pub(super) fn short_and_long_name(
     keys: &Keys,
     table: &InstrumentTable,
 ) -> Result<([u8; 16], Option<String>), ConfigError> {

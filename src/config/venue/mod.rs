@@ -306,7 +306,7 @@ impl Venue {
 
     /// The address at which a program of this host reaches the host's own endpoint.
     #[must_use]
-    pub const fn own(&self, at: Endpoint) -> SocketAddrV4 {
+    pub const fn own_address(&self, at: Endpoint) -> SocketAddrV4 {
         let listen = match (at, self.local_entry) {
             (Endpoint::OrderEntry, Some(local)) => local,
             _ => self.listen(at),
@@ -319,11 +319,13 @@ impl Venue {
     }
 
     /// The loopback address that leads to the leader's endpoint. For an endpoint that the link does
-    /// not relay, and on a lone host, it is [`Venue::own`].
+    /// not relay, and on a lone host, it is [`Venue::own_address`].
     #[must_use]
     pub fn leader(&self, at: Endpoint) -> SocketAddrV4 {
         let port = at.relay_port(self.port_base).filter(|_| self.in_cluster);
-        port.map_or(self.own(at), |port| SocketAddrV4::new(loopback_of(self.host_address), port))
+        port.map_or(self.own_address(at), |port| {
+            SocketAddrV4::new(loopback_of(self.host_address), port)
+        })
     }
 
     /// Whether the venue is a cluster without a service address, so that brokers try each host.

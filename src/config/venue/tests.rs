@@ -47,8 +47,8 @@ fn the_hosts_of_a_cluster_share_one_file_and_one_service_address() {
         venue.public(Endpoint::OrderEntry),
         venue.public(Endpoint::Fix),
         venue.listen(Endpoint::Fix),
-        venue.own(Endpoint::Api),
-        venue.own(Endpoint::Admin),
+        venue.own_address(Endpoint::Api),
+        venue.own_address(Endpoint::Admin),
         venue.leader(Endpoint::Admin),
         venue.listen(Endpoint::Cluster),
     ];

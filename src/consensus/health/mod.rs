@@ -469,7 +469,7 @@ impl<L: FrameLog, C: Control> Node<L, C> {
         report: &Report,
         transport: &mut impl Transport,
     ) {
-        self.paths.note(from.host, report.path);
+        self.paths.record_report(from.host, report.path);
         // A probe may have waited behind payloads.
         if report.path & IS_PROBE != 0 {
             return;

@@ -69,7 +69,7 @@ impl Paths {
     }
 
     /// Takes the flags of a report from `host`.
-    pub(crate) fn note(&mut self, host: u32, flags: u64) {
+    pub(crate) fn record_report(&mut self, host: u32, flags: u64) {
         let path = self.from_hosts.entry(host).or_default();
         let announces_probe = flags & (IS_PROBE | PROBE_FOLLOWS) == PROBE_FOLLOWS;
         path.missed = if announces_probe { path.missed.saturating_add(1) } else { 0 };
@@ -134,12 +134,12 @@ mod tests {
         fn round(&mut self, arriving: Arriving) -> u64 {
             let sends_trial = self.sender.sends_trial(self.receiver.flags(HOST));
             let flags = self.sender.flags(HOST);
-            self.receiver.note(HOST, flags);
+            self.receiver.record_report(HOST, flags);
             if arriving.probes {
-                self.receiver.note(HOST, flags | IS_PROBE);
+                self.receiver.record_report(HOST, flags | IS_PROBE);
             }
             if arriving.trials && sends_trial {
-                self.receiver.note(HOST, flags | IS_PROBE | IS_TRIAL);
+                self.receiver.record_report(HOST, flags | IS_PROBE | IS_TRIAL);
             }
             self.receiver.flags(HOST)
         }

@@ -58,8 +58,8 @@ impl StateCheck {
     }
 
     /// Records the state hash that another node has sent.
-    pub(crate) fn note(&mut self, node: NodeId, sample: Sample) {
-        self.samples.note(node, sample);
+    pub(crate) fn record_hash(&mut self, node: NodeId, sample: Sample) {
+        self.samples.record_hash(node, sample);
     }
 }
 
@@ -67,7 +67,7 @@ impl<L: FrameLog, C: Control> Node<L, C> {
     /// Records the hash of this node's state. It is sent to the leader repeatedly.
     pub fn set_state_hash(&mut self, sample: Sample) {
         self.state_check.own = Some(sample);
-        self.state_check.note(self.settings.id, sample);
+        self.state_check.record_hash(self.settings.id, sample);
     }
 
     /// Returns a state hash on which most voters and this node agree, once for each sample, if this
@@ -115,7 +115,7 @@ impl<L: FrameLog, C: Control> Node<L, C> {
 
 impl Samples {
     /// Records the state hash of a node. The first report for a place counts.
-    fn note(&mut self, node: NodeId, sample: Sample) {
+    fn record_hash(&mut self, node: NodeId, sample: Sample) {
         if sample.at <= self.decided {
             return;
         }
@@ -155,7 +155,7 @@ mod tests {
     fn reported(what: &[(u32, u64, u64)]) -> Samples {
         let mut samples = Samples::default();
         for &(host, at, hash) in what {
-            samples.note(NodeId::first(host), Sample { at, hash });
+            samples.record_hash(NodeId::first(host), Sample { at, hash });
         }
         samples
     }
@@ -169,11 +169,11 @@ mod tests {
         let mut samples = reported(&[(2, 10, 7), (3, 10, 7)]);
         assert_eq!(decide(&mut samples), None);
         let ours = Sample { at: 10, hash: 7 };
-        samples.note(VOTERS[0], ours);
+        samples.record_hash(VOTERS[0], ours);
         assert_eq!(decide(&mut samples), Some(Verdict::Agrees(ours)));
         assert_eq!(decide(&mut samples), None);
-        samples.note(VOTERS[1], ours);
-        samples.note(VOTERS[0], ours);
+        samples.record_hash(VOTERS[1], ours);
+        samples.record_hash(VOTERS[0], ours);
         assert_eq!(decide(&mut samples), None, "it is already decided");
     }
 
@@ -200,7 +200,7 @@ mod tests {
         let mut samples = reported(&[(1, 10, 7), (2, 10, 8), (2, 10, 7)]);
         assert_eq!(decide(&mut samples), None);
         for at in 11..100 {
-            samples.note(VOTERS[0], Sample { at, hash: 1 });
+            samples.record_hash(VOTERS[0], Sample { at, hash: 1 });
         }
         assert_eq!(samples.reported.len(), SAMPLES_MAX);
     }

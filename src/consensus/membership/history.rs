@@ -89,7 +89,7 @@ impl Histories {
         self.unreported.push((host, Mismatch::EarlierRelease));
     }
 
-    fn note(&mut self, node: NodeId, why: Mismatch) {
+    fn record_mismatch(&mut self, node: NodeId, why: Mismatch) {
         if self.found.insert(node.host, (node, why)) != Some((node, why)) {
             self.unreported.push((node.host, why));
         }
@@ -145,9 +145,9 @@ impl<L: FrameLog, C: Control> Node<L, C> {
         let is_foreign = both.is_some_and(|(ours, theirs)| ours.exchange != theirs.exchange);
         if is_foreign {
             self.histories.proven.insert(from.host, from);
-            self.histories.note(from, Mismatch::OtherExchange);
+            self.histories.record_mismatch(from, Mismatch::OtherExchange);
         } else if let Some(why) = theirs.refusal {
-            self.histories.note(from, why);
+            self.histories.record_mismatch(from, why);
         } else if self.saved.members.all().any(|member| member == from)
             && !self.histories.is_foreign(from)
         {
@@ -176,7 +176,7 @@ impl<L: FrameLog, C: Control> Node<L, C> {
 
     fn decide(&mut self, node: NodeId, refusal: Option<Mismatch>) {
         if let Some(why) = refusal {
-            self.histories.note(node, why);
+            self.histories.record_mismatch(node, why);
         } else {
             self.histories.found.remove(&node.host);
             self.admissions.joining.insert(node.host, node);
@@ -220,7 +220,7 @@ impl<L: FrameLog, C: Control> Node<L, C> {
         if !fits {
             let from = NodeId::from_raft(append.from);
             self.histories.proven.insert(from.host, from);
-            self.histories.note(from, Mismatch::OtherHistory);
+            self.histories.record_mismatch(from, Mismatch::OtherHistory);
         }
         fits
     }

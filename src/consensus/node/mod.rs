@@ -301,7 +301,7 @@ impl<L: FrameLog, C: Control> Node<L, C> {
         self.send_commit_notices(now.monotonic, transport);
 
         // As a follower.
-        self.lag.note(self.leader_heard_at, self.committed, self.announced_commit);
+        self.lag.record_progress(self.leader_heard_at, self.committed, self.announced_commit);
         self.request_missing_payloads(now.monotonic, transport);
         self.request_image(now, transport);
         Ok(())

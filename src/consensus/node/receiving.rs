@@ -280,7 +280,7 @@ impl<L: FrameLog, C: Control> Node<L, C> {
             Contents::Body(Body::Status(status)) => {
                 self.statuses.insert(from.host, (from, status));
             }
-            Contents::Body(Body::Sample(sample)) => self.state_check.note(from, sample),
+            Contents::Body(Body::Sample(sample)) => self.state_check.record_hash(from, sample),
             Contents::Body(body) => self.handle_image_message(now, from, &body, transport)?,
         }
         Ok(())

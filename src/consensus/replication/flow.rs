@@ -148,7 +148,7 @@ impl Flow {
         };
         self.window.acknowledge(now, matched);
         // A follower with an empty log has not caught up, even if nothing is committed yet.
-        self.lag.note(now, matched, committed.max(1));
+        self.lag.record_progress(now, matched, committed.max(1));
         if matches!(self.multicast, Multicast::Tested { index } if index <= matched) {
             self.multicast = Multicast::Heard;
         }

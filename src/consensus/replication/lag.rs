@@ -32,7 +32,7 @@ impl Lag {
     }
 
     /// Records that the host has the frames up to `reached`, while the commit index is `committed`.
-    pub(crate) fn note(&mut self, now: Nanos, reached: u64, committed: u64) {
+    pub(crate) fn record_progress(&mut self, now: Nanos, reached: u64, committed: u64) {
         if let Some(goal) = self.goal.take_if(|goal| reached >= goal.index) {
             self.as_of = Some(goal.time);
         }

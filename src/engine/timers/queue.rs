@@ -121,10 +121,10 @@ impl TimerQueue {
                 break;
             }
             self.heap.swap(parent, place);
-            self.note(place);
+            self.record_place(place);
             place = parent;
         }
-        self.note(place);
+        self.record_place(place);
         place
     }
 
@@ -136,10 +136,10 @@ impl TimerQueue {
                 break;
             }
             self.heap.swap(place, least);
-            self.note(place);
+            self.record_place(place);
             place = least;
         }
-        self.note(place);
+        self.record_place(place);
     }
 
     /// Timers that never fire need no order, so a mass cancel of stop orders sifts none.
@@ -147,7 +147,7 @@ impl TimerQueue {
         self.heap[place].min((Nanos::MAX, 0, 0))
     }
 
-    fn note(&mut self, place: usize) {
+    fn record_place(&mut self, place: usize) {
         let (.., id) = self.heap[place];
         self.places[id as usize] = u32::try_from(place + 1).expect("fewer than the ids");
     }

@@ -86,8 +86,8 @@ impl Default for Freshness {
 impl Freshness {
     /// Notes how far the reader has got, and the commit position of this moment. Call it after each
     /// poll, also one that has found nothing.
-    pub fn note(&self, read: Position, committed: Position) {
-        lock(&self.0).note(Instant::now(), read.0, committed.0);
+    pub fn note_progress(&self, read: Position, committed: Position) {
+        lock(&self.0).note_progress(Instant::now(), read.0, committed.0);
     }
 
     /// Notes the state of the reader's log.
@@ -95,8 +95,8 @@ impl Freshness {
         lock(&self.0).note_log(Instant::now(), log);
     }
 
-    /// Marks the reader as idle until its next [`Freshness::note`]. An idle reader has no lag, and
-    /// is not current.
+    /// Marks the reader as idle until its next [`Freshness::note_progress`]. An idle reader has no
+    /// lag, and is not current.
     pub fn rest(&self) {
         *lock(&self.0) = State { phase: Phase::Resting, ..State::new(Instant::now()) };
     }
@@ -173,13 +173,13 @@ impl State {
         }
     }
 
-    fn note(&mut self, now: Instant, read: u64, committed: u64) {
+    fn note_progress(&mut self, now: Instant, read: u64, committed: u64) {
         if self.phase == Phase::Resting {
             *self = Self::new(now);
         }
         // The lag is taken before `as_of` advances, so that a pause is still noticed after it.
         let lag = now - self.as_of;
-        let reached = self.backlog.note(now, read, committed);
+        let reached = self.backlog.sample(now, read, committed);
         self.as_of = reached.unwrap_or(self.as_of);
         if read != self.advanced.1 || read >= committed {
             self.advanced = (now, read);
@@ -219,7 +219,7 @@ pub(crate) struct Backlog(VecDeque<(Instant, u64)>);
 impl Backlog {
     /// Samples `committed`, and drops the samples that `read` has reached. Returns the time of the
     /// newest of those: the follower has all that was committed then.
-    pub(crate) fn note(&mut self, now: Instant, read: u64, committed: u64) -> Option<Instant> {
+    pub(crate) fn sample(&mut self, now: Instant, read: u64, committed: u64) -> Option<Instant> {
         if read >= committed {
             self.0.clear();
             return Some(now);
@@ -251,7 +251,7 @@ mod tests {
         let has_changed = |ms: &u64| {
             let now = start + Duration::from_millis(*ms);
             if let Some((read, committed)) = poll(*ms) {
-                state.note(now, read, committed);
+                state.note_progress(now, read, committed);
             }
             assert!(state.backlog.0.len() < 1_000);
             std::mem::replace(&mut was_behind, state.is_behind(now)) != was_behind
@@ -298,7 +298,7 @@ mod tests {
         let polls = [(0, 0, stalled), (1, 3, live), (2, 3, live), (3, 3, live)];
         let stalls = polls.map(|(read, committed, log)| {
             let now = start + Duration::from_millis(10 * read);
-            state.note(now, read, committed);
+            state.note_progress(now, read, committed);
             state.note_log(now, log);
             state.stall.is_some()
         });

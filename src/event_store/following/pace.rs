@@ -102,7 +102,7 @@ impl Pace {
             self.newest = Some((command, now, self.age(command, now)));
             self.unapplied = self.unapplied.or(node.applied.map(|applied| (applied, now)));
         }
-        let reached = self.backlog.note(now, node.committed, node.committed + node.behind);
+        let reached = self.backlog.sample(now, node.committed, node.committed + node.behind);
         self.catch_up = match self.catch_up {
             _ if !node.is_follower && node.committed > 0 => CatchUp::Done,
             CatchUp::Unknown => CatchUp::StandsAt(node.committed),

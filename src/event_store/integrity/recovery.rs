@@ -345,7 +345,7 @@ impl<'a> Walk<'a> {
         }
         let payload = segment.payload(self.log, header).map_err(SegmentError::Damage)?;
         check(header, payload, &mut self.chain).map_err(|e| SegmentError::Damage(e.into()))?;
-        segment.hints.note(start);
+        segment.hints.record_start(start);
         self.frames += 1;
         Ok(*header)
     }

@@ -49,7 +49,7 @@ impl FrameIndex {
         }
         let hints = Arc::new(Hints::new(number, self.segment_bytes));
         for line in thinned.remove(&start).unwrap_or_default() {
-            hints.note(Position(start + u64::from(line) * LINE_BYTES as u64));
+            hints.record_start(Position(start + u64::from(line) * LINE_BYTES as u64));
         }
         // Makes room by thinning the oldest segment that no reader or writer holds.
         if recent.len() >= RECENT_MAX
@@ -95,7 +95,7 @@ impl Hints {
     }
 
     /// Records that a frame starts at `start`, unless an earlier frame in the same step is known.
-    pub(crate) fn note(&self, start: Position) {
+    pub(crate) fn record_start(&self, start: Position) {
         let offset = start.0 - self.segment_start;
         let hint = &self.lines[step(offset)];
         // Relaxed, because a hint says nothing about other memory, and a lost hint is found again.
@@ -146,9 +146,9 @@ mod tests {
         let hints = index.segment(2);
         let at = |offset| Position(2 * SEGMENT + offset);
         assert_eq!(hints.at_or_before(at(900_032)), at(64));
-        hints.note(at(70_016));
-        hints.note(at(72_000));
-        hints.note(at(700_032));
+        hints.record_start(at(70_016));
+        hints.record_start(at(72_000));
+        hints.record_start(at(700_032));
         assert_eq!(hints.at_or_before(at(70_000 - 48)), at(64));
         assert_eq!(hints.at_or_before(at(90_048)), at(70_016));
         assert_eq!(index.segment(2).at_or_before(at(900_032)), at(700_032));
@@ -161,7 +161,7 @@ mod tests {
         const MIB: u64 = 1 << 20;
         let index = FrameIndex::new(4 * MIB);
         for start in (64..400 * MIB).step_by(1 << 15) {
-            index.segment(start / (4 * MIB)).note(Position(start));
+            index.segment(start / (4 * MIB)).record_start(Position(start));
         }
         assert_eq!(lock(&index.segments).recent.len(), RECENT_MAX);
         let hint = |at: u64| index.segment(at / (4 * MIB)).at_or_before(Position(at)).0;

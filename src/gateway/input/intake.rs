@@ -420,7 +420,7 @@ impl Core {
         // The trace must exist before another thread can take the command from the ring.
         self.tracing.command_admitted(command, origin, transport, self.now);
         if self.config.serves == PortKind::Admin {
-            self.pending_commands.note(origin.port, command);
+            self.pending_commands.remember(origin.port, command);
         }
         self.window.push(command);
         self.counters.messages_in += 1;

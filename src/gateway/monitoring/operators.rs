@@ -26,7 +26,7 @@ struct Pending {
 
 impl PendingCommands {
     /// Remembers a command from `port`.
-    pub(crate) fn note(&mut self, port: PortId, lines: &[Line]) {
+    pub(crate) fn remember(&mut self, port: PortId, lines: &[Line]) {
         let Some(kind) = CommandKind::from_number(lines[0].0[0]) else { return };
         // Programs write the registry all the time, and record that themselves.
         if kind == CommandKind::Put {

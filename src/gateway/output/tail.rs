@@ -43,7 +43,7 @@ impl Core {
             // stream it belongs.
             self.apply_event(&event, transport);
             let Some(header) = EventHeader::view(record.lines) else { continue };
-            self.ports.note(header, &event, record.position);
+            self.ports.record_event(header, &event, record.position);
             self.deliver(header, &record, &event, transport);
         }
     }
@@ -140,7 +140,7 @@ impl Core {
             && self.leadership.serves()
             && let Some(port) = self.ports.get(port)
         {
-            rejects.counts.note(port.name, self.now);
+            rejects.counts.count_reject(port.name, self.now);
         }
     }
 

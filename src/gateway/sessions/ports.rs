@@ -263,7 +263,7 @@ impl Ports {
         }
         let mut stream = Stream::of(Lane::Port);
         if let Some(starter) = self.day_starter.take_if(|starter| starter.port == event.port) {
-            stream.note(1, starter.position, 0);
+            stream.record_message(1, starter.position, 0);
         }
         self.by_number.push(Port {
             id: event.port,
@@ -316,11 +316,16 @@ impl Ports {
 
     /// Remembers the event's position in its streams, and what it says about a token.
     #[inline(always)]
-    pub(crate) fn note(&mut self, header: &EventHeader, event: &Event<'_>, position: Position) {
+    pub(crate) fn record_event(
+        &mut self,
+        header: &EventHeader,
+        event: &Event<'_>,
+        position: Position,
+    ) {
         if header.port_sequence != 0
             && let Some(port) = self.get_mut(header.port)
         {
-            port.stream.note(header.port_sequence, position, header.port_distance);
+            port.stream.record_message(header.port_sequence, position, header.port_distance);
             if let Some(tokens) = &mut port.tokens {
                 tokens.learn(event);
             }
@@ -329,7 +334,7 @@ impl Ports {
         }
         if header.firm_sequence != 0 {
             let stream = &mut self.firm_mut(header.firm).stream;
-            stream.note(header.firm_sequence, position, header.firm_distance);
+            stream.record_message(header.firm_sequence, position, header.firm_distance);
         }
     }
 
@@ -422,7 +427,7 @@ impl Stream {
     /// Remembers the position of the stream's newest message. `distance` is the distance to the
     /// previous message according to its record, 0 = too large.
     #[inline]
-    fn note(&mut self, sequence: u32, position: Position, distance: u32) {
+    fn record_message(&mut self, sequence: u32, position: Position, distance: u32) {
         debug_assert_eq!(sequence, self.last_sequence + 1, "the engine numbers without gaps");
         if distance == 0 && sequence > 1 {
             self.links.jumps.push(Jump { from: sequence, to: self.last_position });
@@ -559,7 +564,7 @@ mod tests {
     fn a_replay_walks_back_from_the_next_known_position() {
         let mut stream = Stream::of(Lane::Port);
         for sequence in 1..=10_000 {
-            stream.note(sequence, Position(u64::from(sequence) * 64), 1);
+            stream.record_message(sequence, Position(u64::from(sequence) * 64), 1);
         }
         assert_eq!(stream.anchor(1), Some(located(4096)));
         assert_eq!(stream.anchor(4096), Some(located(4096)));
@@ -577,7 +582,7 @@ mod tests {
         let mut stream = Stream::resume(Lane::Port, end);
         assert_eq!(stream.anchor(1), Some(located(10_000)));
         for sequence in 10_001..=12_288 {
-            stream.note(sequence, at(sequence), 1);
+            stream.record_message(sequence, at(sequence), 1);
         }
         assert_eq!(stream.anchor(1), Some(located(12_288)));
         stream.learn([located(8192)], &Links::default());

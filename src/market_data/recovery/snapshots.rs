@@ -191,7 +191,7 @@ impl Snapshots {
             if self.published.is_due(Nanos(now)) {
                 self.counters.publish(&mut self.published);
                 let log = self.follower.events();
-                self.freshness.note(log.position(), log.committed());
+                self.freshness.note_progress(log.position(), log.committed());
                 if let Some(block) = &mut self.lag {
                     self.freshness.lag().publish("snapshots", block);
                 }

@@ -180,7 +180,7 @@ pub struct Progress {
 impl Progress {
     /// Updates the numbers from a segment that we send, which must be complete. Retransmissions do
     /// not decrease them.
-    pub fn note(&mut self, segment: &[u8]) {
+    pub fn record_sent(&mut self, segment: &[u8]) {
         let Some(header) = segment.first_chunk::<{ Segment::HEADER_LEN }>() else { return };
         let flags = header[13];
         if flags & RST != 0 {
@@ -320,7 +320,7 @@ mod tests {
         ];
         for (segment, next, expected, repeats) in steps {
             let before = progress;
-            progress.note(&segment);
+            progress.record_sent(&segment);
             assert_eq!(progress, Progress { next, expected, repeats });
             let mut bytes = [5 << 4; 20];
             bytes[4..8].copy_from_slice(&(expected + 9).to_be_bytes());

@@ -178,7 +178,7 @@ impl<D: Device> phy::TxToken for Outgoing<'_, D> {
             // smoltcp writes its packet straight into the device's buffer.
             let written = write(packet);
             if let Some(progress) = self.progress {
-                progress.note(packet.get(Ipv4Header::LEN..).unwrap_or_default());
+                progress.record_sent(packet.get(Ipv4Header::LEN..).unwrap_or_default());
             }
             card_fills_checksum = fills && leave_checksum(packet);
             written

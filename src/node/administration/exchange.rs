@@ -97,7 +97,7 @@ impl Exchange {
     }
 
     /// Takes the next record of the event log.
-    pub(crate) fn note(&mut self, event: &[Line]) -> Result<(), NodeError> {
+    pub(crate) fn learn_event(&mut self, event: &[Line]) -> Result<(), NodeError> {
         if self.rows.learn(event).is_none() {
             return Ok(());
         }

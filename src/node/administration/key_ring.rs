@@ -161,7 +161,8 @@ impl KeyRing {
         if is_known || self.confirming.as_ref().is_some_and(|thread| !thread.is_finished()) {
             return;
         }
-        let admin = if leads { Venue::own } else { Venue::leader }(&self.venue, Endpoint::Admin);
+        let admin =
+            if leads { Venue::own_address } else { Venue::leader }(&self.venue, Endpoint::Admin);
         let mut writer = Writer::new(admin.into(), self.grant.clone());
         // Conditional, so that a node that is replaying old rows writes nothing.
         let expect = Expect::from(self.registry.version(Table::KEY_RING, &key));

@@ -51,7 +51,7 @@ impl OwnPorts {
         };
         ports.derive(grant);
         for port in engine.order_manager().ports.rows() {
-            ports.note(port.name, port.kind.byte(), port.verifier);
+            ports.record_port(port.name, port.kind.byte(), port.verifier);
         }
         ports
     }
@@ -70,10 +70,10 @@ impl OwnPorts {
     }
 
     pub(crate) fn learn(&mut self, port: &PortDefined) {
-        self.note(port.name, port.kind, port.verifier);
+        self.record_port(port.name, port.kind, port.verifier);
     }
 
-    fn note(&mut self, name: PortName, kind: u8, verifier: [u8; 32]) {
+    fn record_port(&mut self, name: PortName, kind: u8, verifier: [u8; 32]) {
         // A mistake in `api.port` must not give the API an administrative port.
         let is_fit = Some(name) != self.api || kind == PortKind::OrderEntry.byte();
         if is_fit && self.wanted.contains_key(&name) {

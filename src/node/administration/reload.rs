@@ -60,9 +60,9 @@ impl fmt::Debug for Reload {
 impl Reload {
     pub(crate) fn new(config: &Config, booted: &mut Booted) -> Self {
         let certificate = RenewedCertificate::default();
-        certificate.note(config);
+        certificate.update(config);
         let fix_ports = FixPorts::default();
-        fix_ports.note(config);
+        fix_ports.update(config);
         Self {
             certificate,
             fix_ports,
@@ -95,8 +95,8 @@ impl Reload {
             if let (Some(access), Some(renewal)) = (access, renewal) {
                 access.renew(renewal);
             }
-            self.certificate.note(&config);
-            self.fix_ports.note(&config);
+            self.certificate.update(&config);
+            self.fix_ports.update(&config);
             if let Some(settings) = &self.settings {
                 settings.reload(&config);
             }

@@ -35,7 +35,7 @@ pub(crate) const RING_LINES: usize = 4_096;
 pub(crate) struct FixPorts(Arc<Mutex<Vec<PortName>>>);
 
 impl FixPorts {
-    pub(crate) fn note(&self, config: &Config) {
+    pub(crate) fn update(&self, config: &Config) {
         let sessions = config.venue().into_iter().flat_map(|venue| &venue.fix.sessions);
         let names = sessions.filter_map(|session| PortName::new(&session.port));
         *lock(&self.0) = names.map(PortName::upper).collect();

@@ -35,7 +35,7 @@ impl Observing {
 
     /// Records that the state was compared and is equal. If it differed, the node would have
     /// stopped.
-    pub(crate) fn note(&mut self, confirmed: &StateConfirmed) {
+    pub(crate) fn record_equal_state(&mut self, confirmed: &StateConfirmed) {
         if self.equal.replace((confirmed.at_sequence, confirmed.hash)).is_none() {
             // Logs the first comparison without delay.
             self.steady = None;

@@ -223,7 +223,7 @@ struct Gateways {
 
 impl Gateways {
     fn of(config: &Config, venue: &Venue) -> Self {
-        let entry = venue.own(Endpoint::OrderEntry);
+        let entry = venue.own_address(Endpoint::OrderEntry);
         // This sends nothing: it asks the routing table.
         let socket = UdpSocket::bind((Ipv4Addr::UNSPECIFIED, 0));
         let source = socket.and_then(|it| it.connect(entry).and_then(|()| it.local_addr()));

@@ -49,7 +49,7 @@ impl DiskGuard {
     }
 
     /// Learns from the event log whether new orders are refused.
-    pub(crate) fn note(&mut self, switched: &EntrySwitched) {
+    pub(crate) fn learn_switch(&mut self, switched: &EntrySwitched) {
         if switched.header.port.is_none() {
             self.refuses = switched.enabled == 0;
         }
@@ -170,7 +170,7 @@ mod tests {
             assert!(matches!(command, Ok(Command::DisableEntry(d)) if d.header.port.is_none()));
             proposed.pop();
         }
-        guard.note(&EntrySwitched { enabled: 0, ..EntrySwitched::new_zeroed() });
+        guard.learn_switch(&EntrySwitched { enabled: 0, ..EntrySwitched::new_zeroed() });
         guard.polled_at = None;
         guard.poll(true, &mut proposals);
         assert!(proposed.peek().is_none());

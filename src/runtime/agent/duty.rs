@@ -78,7 +78,7 @@ impl Duty {
     }
 
     /// Adds a cycle. Only the thread itself may call this.
-    pub(super) fn note(&self, taken: Nanos, worked: bool) {
+    pub(super) fn add_cycle(&self, taken: Nanos, worked: bool) {
         if !worked && taken < STALL {
             return;
         }
@@ -142,7 +142,7 @@ mod tests {
         for (nanos, worked) in
             [(999, true), (1_000, true), (99_999, false), (100_000, false), (20_000_000, true)]
         {
-            duty.note(Nanos(nanos), worked);
+            duty.add_cycle(Nanos(nanos), worked);
         }
         let duties = duty.take();
         assert_eq!(duties.cycles, [1, 1, 0, 1, 0, 1]);

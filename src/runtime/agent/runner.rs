@@ -73,9 +73,9 @@ impl Composite {
         self
     }
 
-    /// Makes the visits of one duty cycle. After each, `note` gets the agent's index and its work.
+    /// Makes the visits of one duty cycle. `on_visit` gets each agent's index and its work.
     #[inline]
-    fn visit_agents(&mut self, now: Nanos, mut note: impl FnMut(usize, usize)) -> WorkResult {
+    fn visit_agents(&mut self, now: Nanos, mut on_visit: impl FnMut(usize, usize)) -> WorkResult {
         let mut work = 0;
         let mut has_predecessor_worked = false;
         for &Visit { agent, is_second } in &self.visits {
@@ -83,7 +83,7 @@ impl Composite {
                 continue;
             }
             let done = self.agents[agent].do_work(now)?;
-            note(agent, done);
+            on_visit(agent, done);
             work += done;
             if !is_second {
                 has_predecessor_worked = done > 0;
@@ -267,7 +267,7 @@ pub fn run(agents: &mut Composite, idle: Idle, stop: &StopFlag) -> Result<(), Ag
         let now = steady_time();
         // The start of this cycle is the end of the last, unless the thread has paused in between.
         if last_cycle != Cycle::Paused {
-            duty.note(now.since(last_began), last_cycle == Cycle::Worked);
+            duty.add_cycle(now.since(last_began), last_cycle == Cycle::Worked);
         }
         last_began = now;
         last_cycle = idler.cycle(now, || {

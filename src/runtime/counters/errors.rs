@@ -79,14 +79,14 @@ impl<S: Subscriber> Layer<S> for ErrorLayer {
     fn on_event(&self, event: &Event<'_>, _: Context<'_, S>) {
         let metadata = event.metadata();
         if *metadata.level() <= Level::WARN {
-            noted().note(event, real_time().0);
+            noted().count_event(event, real_time().0);
         }
     }
 }
 
 impl Noted {
     /// Counts an event. Only the first event of each message takes new memory.
-    fn note(&mut self, event: &Event<'_>, now: u64) {
+    fn count_event(&mut self, event: &Event<'_>, now: u64) {
         let Self { errors, version, text } = self;
         let metadata = event.metadata();
         text.message.clear();

@@ -28,7 +28,7 @@ impl Rejects {
     pub const NAMES: &[&str] = &["per_second", "port"];
 
     /// Counts a reject.
-    pub fn note(&mut self, port: PortName, now: Nanos) {
+    pub fn count_reject(&mut self, port: PortName, now: Nanos) {
         self.advance(now);
         let count = self.counts.entry(port).or_default();
         *count += 1;
@@ -74,7 +74,8 @@ mod tests {
     fn the_worst_port_is_named_until_a_window_after_its_flood() {
         let mut rejects = Rejects::default();
         for (port, count) in [("ALFA01", 20), ("GAMA", 5_000), ("BETA01", 30)] {
-            (0..count).for_each(|_| rejects.note(PortName::new(port).unwrap(), Nanos::SECOND));
+            (0..count)
+                .for_each(|_| rejects.count_reject(PortName::new(port).unwrap(), Nanos::SECOND));
         }
         let [during, after, later] = [2, 19, 20].map(|it| rejects.counters(Nanos::from_secs(it)));
         assert_eq!((during[0], Rejects::port(during[1]).as_str()), (500, "GAMA"));

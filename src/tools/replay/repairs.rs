@@ -128,7 +128,7 @@ impl Repair {
 pub(crate) struct Repairs(pub(crate) BTreeMap<Repair, (u64, Place)>);
 
 impl Repairs {
-    pub(crate) fn note(&mut self, repair: Repair, place: Place) {
+    pub(crate) fn count_repair(&mut self, repair: Repair, place: Place) {
         self.0.entry(repair).or_insert((0, place)).0 += 1;
     }
 }

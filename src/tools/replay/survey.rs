@@ -189,7 +189,7 @@ impl BookSurvey {
             Action::Clear | Action::Snapshot => (self.open, self.is_whole) = (HashMap::new(), true),
         }
         let Some(price) = traded.filter(|price| is_in_range(*price, 1)) else { return };
-        self.note(price);
+        self.add_price(price);
         if is_before_start || self.trade.is_none() {
             self.trade = Some(price);
         }
@@ -203,7 +203,7 @@ impl BookSurvey {
     }
 
     fn note_displayed(&mut self, price: u32) {
-        self.note(price);
+        self.add_price(price);
         if is_in_range(price, 1) {
             let divisor = &mut self.displayed[usize::from(price >= DOLLAR)];
             *divisor = gcd(price, *divisor);
@@ -211,7 +211,7 @@ impl BookSurvey {
         }
     }
 
-    fn note(&mut self, price: u32) {
+    fn add_price(&mut self, price: u32) {
         if is_in_range(price, 1) {
             self.divisor = gcd(price, self.divisor);
             self.first_order.get_or_insert(price);

@@ -125,7 +125,7 @@ impl Orders {
             let port = self.draw(ports);
             let account = AccountId(self.draw(accounts / firms) * firms + port % firms + 1);
             let terms = (account, instrument, side == BookSide::Bids, price, quantity);
-            if self.repeats.as_mut().is_none_or(|repeats| repeats.note(terms, now)) {
+            if self.repeats.as_mut().is_none_or(|repeats| repeats.add_if_new(terms, now)) {
                 return (PortId(port + 1), account);
             }
         }

@@ -153,7 +153,7 @@ impl MarketWriter {
 impl Repeats {
     /// Records an order and returns true, unless its account may have entered the same order within
     /// the window.
-    pub(super) fn note(&mut self, terms: Terms, now: Nanos) -> bool {
+    pub(super) fn add_if_new(&mut self, terms: Terms, now: Nanos) -> bool {
         if now >= self.until {
             self.until = now.after(SPAN);
             self.entered.swap(0, 1);
@@ -227,7 +227,7 @@ mod tests {
         let mut last = None;
         for micros in (0..20_000).step_by(7) {
             let now = OPENING.after(Nanos::from_micros(micros));
-            if repeats.note(order, now) {
+            if repeats.add_if_new(order, now) {
                 assert!(last.is_none_or(|last| now.since(last) >= SPAN));
                 last = Some(now);
             }

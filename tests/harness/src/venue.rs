@@ -357,7 +357,7 @@ impl Venue {
 
     /// The address of a service of one host.
     pub fn address(&self, host: u32, at: Endpoint) -> SocketAddr {
-        self.config(host).venue().unwrap().own(at).into()
+        self.config(host).venue().unwrap().own_address(at).into()
     }
 
     /// The address of OUCH, FIX or API that follows the leader.
@@ -366,7 +366,7 @@ impl Venue {
             _ if (self.plan.backend, at) == (Backend::Cards, Endpoint::OrderEntry) => {
                 CARDS_ENTRY.into()
             }
-            Some(venue) if self.plan.backend == Backend::Dpdk => venue.own(at).into(),
+            Some(venue) if self.plan.backend == Backend::Dpdk => venue.own_address(at).into(),
             Some(venue) => venue.public(at).into(),
             None => (self.ip(1), at.port(Some(PORT_BASE))).into(),
         }

@@ -56,7 +56,7 @@ pub(super) struct Seen {
 }
 
 impl Seen {
-    fn note(&mut self, trouble: String) {
+    fn count_trouble(&mut self, trouble: String) {
         *self.troubles.entry(trouble).or_default() += 1;
     }
 }
@@ -67,7 +67,7 @@ pub(super) async fn watch(caller: Caller, index: u32, seen: Arc<Mutex<Seen>>) {
     loop {
         sleep(RECONNECT.mul_f64(fastrand::f64())).await;
         let end = stream(&caller, address, &seen).await;
-        lock(&seen).note(end.unwrap_or_else(|error| format!("stream refused: {error}")));
+        lock(&seen).count_trouble(end.unwrap_or_else(|error| format!("stream refused: {error}")));
     }
 }
 
@@ -101,7 +101,7 @@ async fn stream(
                 *if text.contains("snapshot") { &mut seen.snapshots } else { &mut seen.fills } += 1;
             }
             Some(Ok(Message::Text(text))) if text.starts_with(r#"{"code""#) => {
-                lock(seen).note(text.to_string());
+                lock(seen).count_trouble(text.to_string());
             }
             Some(Ok(Message::Text(text))) if text.starts_with(r#"{"U""#) => {
                 let age = |due: u64| real_time().0.saturating_sub(due * 1_000_000);
@@ -130,7 +130,7 @@ pub(super) fn trade(caller: &Caller, seen: &Mutex<Seen>) {
             (..300, _) => Ok(answer),
             (_, code) => Err(io::Error::other(code)),
         });
-        answer.map_err(|error| lock(seen).note(format!("{method} refused: {error}"))).ok()
+        answer.map_err(|error| lock(seen).count_trouble(format!("{method} refused: {error}"))).ok()
     };
     let bid = r#"{"symbol":"GLOBX","side":"BUY","quantity":"1","price":"110.00"}"#;
     let Some(order) = call("POST", "/v1/order", bid) else { return };

@@ -77,7 +77,7 @@ impl Companions {
         &["reconciled_s", "reconcile_failing_s", "supervision_alerts", "reconciled_event"];
 
     pub(super) fn new(venue: &Venue, is_cluster: bool, counters: &mut CounterFile) -> Self {
-        let tcp = |at| Server::Tcp(venue.own(at).into());
+        let tcp = |at| Server::Tcp(venue.own_address(at).into());
         let servers = [
             (Program::Fix, Server::FixSocket(venue.state(Program::Fix))),
             (Program::Api, tcp(if is_cluster { Endpoint::ApiPrivate } else { Endpoint::Api })),

@@ -47,7 +47,7 @@ pub(crate) struct UpkeepCounters {
 pub(crate) struct RenewedCertificate(Arc<AtomicU64>);
 
 impl RenewedCertificate {
-    pub(crate) fn note(&self, config: &Config) {
+    pub(crate) fn update(&self, config: &Config) {
         let entry = config.service().and_then(|service| service.order_entry.tls.as_ref());
         let servers = config.venue().into_iter().flat_map(|v| v.api.tls.iter().chain(&v.fix.tls));
         let files = servers.map(|tls| &tls.certificate).chain(entry.map(|tls| &tls.certificate));

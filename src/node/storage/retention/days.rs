@@ -29,11 +29,11 @@ impl Days {
         {
             self.0.pop_back();
         }
-        self.note(start);
+        self.add_start(start);
         Ok(())
     }
 
-    fn note(&mut self, start: Start) {
+    fn add_start(&mut self, start: Start) {
         if self.0.len() > DAYS_MAX {
             self.0.pop_front();
         }
@@ -79,7 +79,7 @@ mod tests {
     fn the_day_before_the_whole_date_and_unreported_days_are_needed() {
         let mut days = Days::default();
         let mut needed = |sequence, date, reported| {
-            days.note(Start { frame: Position(sequence), sequence, date });
+            days.add_start(Start { frame: Position(sequence), sequence, date });
             days.needed(reported).map(|frame| frame.0)
         };
         assert_eq!(needed(10, 1, 10), None);

@@ -182,7 +182,7 @@ impl Scrub {
         if let Some(peers) = &self.repairer.peers {
             let mut of_log = self.suspects.range((key.0, 0)..=(key.0, u64::MAX));
             let last = of_log.rfind(|(_, suspect)| suspect.found.is_some());
-            peers.sound.note(log, last.map(|((_, segment), _)| *segment));
+            peers.sound.record_damage(log, last.map(|((_, segment), _)| *segment));
         }
     }
 

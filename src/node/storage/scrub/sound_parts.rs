@@ -22,7 +22,7 @@ struct Beginnings {
 
 impl SoundParts {
     /// Notes the last segment of `log` in which damage stays, if there is one.
-    pub(super) fn note(&self, log: &Reader, damaged: Option<u64>) {
+    pub(super) fn record_damage(&self, log: &Reader, damaged: Option<u64>) {
         let after = damaged.and_then(|damaged| beginning_after(log, damaged));
         let position = after.map_or(0, |chain| chain.end.0);
         if log.kind() == LogKind::Commands {

@@ -76,12 +76,12 @@ impl Received {
     pub fn push(&mut self, from: SocketAddrV4, payload: &[u8]) {
         let place = &mut self.places[self.places_used * PAYLOAD_BYTES_MAX..];
         place[..PAYLOAD_BYTES_MAX][..payload.len()].copy_from_slice(payload);
-        self.note(from, payload.len(), PAYLOAD_BYTES_MAX);
+        self.add_datagrams(from, payload.len(), PAYLOAD_BYTES_MAX);
     }
 
     /// Notes the `length` bytes in the next place as datagrams of at most `size`.
     #[inline]
-    fn note(&mut self, from: SocketAddrV4, length: usize, size: usize) {
+    fn add_datagrams(&mut self, from: SocketAddrV4, length: usize, size: usize) {
         let start = self.places_used * PAYLOAD_BYTES_MAX;
         self.places_used += 1;
         // An empty datagram counts too.
@@ -123,7 +123,7 @@ impl Received {
         let count = usize::try_from(result).map_err(|_| io::Error::last_os_error())?;
         for ((header, sender), size) in headers.iter().zip(senders).zip(sizes).take(count) {
             let size = size.get().unwrap_or(PAYLOAD_BYTES_MAX);
-            self.note(sender_of(sender), header.msg_len as usize, size);
+            self.add_datagrams(sender_of(sender), header.msg_len as usize, size);
         }
         Ok(count)
     }

@@ -239,7 +239,7 @@ impl Desk {
         let (port, secret) = self.grant.command_login().ok_or(AdminError::Credentials)?;
         let credentials =
             Credentials::new(&port.text(), &secret.reveal()).ok_or(AdminError::Credentials)?;
-        let admin = settings.venue().own(Endpoint::Admin).into();
+        let admin = settings.venue().own_address(Endpoint::Admin).into();
         let mut session =
             SessionClient::login(admin, credentials, SessionId::BLANK, 0, LOGIN_TIMEOUT)?;
         settings.node.send_for(&persons, &mut session, command, request)

@@ -196,7 +196,7 @@ fn gauges(session: &Session) -> [u64; GAUGES.len()] {
 }
 
 /// The names of all counters, in the order of publication.
-fn names() -> [Vec<String>; 2] {
+fn counter_names() -> [Vec<String>; 2] {
     let of = |prefix: &'static str, names: &[&str]| -> Vec<String> {
         names.iter().map(|name| format!("{prefix}{name}")).collect()
     };
@@ -226,7 +226,7 @@ impl Files {
             let names: Vec<_> = names.iter().map(String::as_str).collect();
             file.block(stage, &names)
         };
-        let [counts, latencies] = names();
+        let [counts, latencies] = counter_names();
         Ok(Self {
             started: Instant::now(),
             counts: block("fix", &counts),
@@ -272,7 +272,7 @@ mod tests {
     #[test]
     fn every_counter_is_explained_and_every_explanation_has_a_counter() {
         let meanings = Meanings::new();
-        let [counts, latencies] = names();
+        let [counts, latencies] = counter_names();
         let counts = counts.iter().map(|name| format!("fix.{name}"));
         let names: Vec<_> =
             counts.chain(latencies.iter().map(|name| format!("fix.latency.{name}"))).collect();
@@ -298,7 +298,7 @@ mod tests {
         counts.send("2");
         counts.reject(reject::DUPLICATE);
         counts.reject(77);
-        let [names, _] = names();
+        let [names, _] = counter_names();
         let values: Vec<_> = names[GAUGES.len()..]
             .iter()
             .zip(counts.values())

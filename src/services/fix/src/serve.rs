@@ -254,7 +254,7 @@ impl Args {
         let plane = self.plane(config)?;
         let venue = plane.venue();
         let table = venue.map(|venue| &venue.fix);
-        let own = venue.map(|venue| venue.own(Endpoint::OrderEntry));
+        let own = venue.map(|venue| venue.own_address(Endpoint::OrderEntry));
         let exchange =
             self.connect.or(own.map(SocketAddr::V4)).expect("--sessions requires --connect");
         let comp_id = self.comp_id.as_ref().or(table.map(|table| &table.comp_id));

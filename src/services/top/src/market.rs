@@ -165,7 +165,7 @@ fn follow(
         })?;
         let at = follower.events().position();
         let end = follower.events().committed();
-        freshness.note(at, end);
+        freshness.note_progress(at, end);
         if applied < FRAMES_MAX {
             *is_reading = false;
             let has_no_day = follower.view().day().is_none();

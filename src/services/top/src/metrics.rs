@@ -81,7 +81,7 @@ impl Families {
     /// Adds the counters of a node. Undocumented counters are skipped: they belong to a later
     /// release.
     pub fn add_counters(&mut self, reading: &Reading, meanings: &Meanings) {
-        for (name, value) in reading.own() {
+        for (name, value) in reading.published() {
             let Some(explained) = meanings.of(name) else { continue };
             let word = explained.word.map(|(word, is)| (label(word), is.to_owned()));
             let mut shard = explained.shard.map(|shard| ("shard", shard.to_string()));

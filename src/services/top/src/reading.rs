@@ -63,7 +63,7 @@ impl Reading {
     }
 
     /// The counters as the node publishes them, without the sums over shards.
-    pub fn own(&self) -> impl Iterator<Item = (&str, u64)> {
+    pub fn published(&self) -> impl Iterator<Item = (&str, u64)> {
         let own = self.values.iter().filter(|(name, _)| !self.sums.contains(*name));
         own.map(|(name, value)| (name.as_str(), *value))
     }

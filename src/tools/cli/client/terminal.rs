@@ -102,11 +102,11 @@ impl<'a, W: Write> Terminal<'a, W> {
 
     pub(super) fn run(mut self, input: &Input, stop: &StopFlag) -> Result<(), CliError> {
         let session = self.exchange.client.session();
-        self.note(&format!("logged in to session {session}, next message {}", self.next))?;
+        self.print_note(&format!("logged in to session {session}, next message {}", self.next))?;
         let traded = self.trade(input, stop);
         let bad_line = traded.map_err(|error| self.exchange.with_reason(error))?;
         self.warn_of_open_orders()?;
-        self.note(&format!("logged out of session {session}, next message {}", self.next))?;
+        self.print_note(&format!("logged out of session {session}, next message {}", self.next))?;
         if !self.is_over {
             self.exchange.client.logout()?;
         }
@@ -224,7 +224,7 @@ impl<'a, W: Write> Terminal<'a, W> {
             Some(Item::Failed(error)) => return Err(error.into()),
             Some(Item::EndOfSession) => {
                 self.is_over = true;
-                self.note("end of session")?;
+                self.print_note("end of session")?;
             }
             Some(Item::Resumed) => self.send_again()?,
             Some(Item::Message { sequence, message }) => {
@@ -245,7 +245,7 @@ impl<'a, W: Write> Terminal<'a, W> {
         }
         self.asked_at = Instant::now();
         let count = self.requests.unanswered().len();
-        self.note(&format!(
+        self.print_note(&format!(
             "logged in again, next message {}; requests sent again: {count}",
             self.next
         ))
@@ -276,7 +276,7 @@ impl<'a, W: Write> Terminal<'a, W> {
             if self.args.first_ref.is_none() {
                 self.next_ref = Some(UserRefNum(next));
             }
-            return self.note(&format!("message {sequence}: next ref {next}"));
+            return self.print_note(&format!("message {sequence}: next ref {next}"));
         }
         if own_options(&message).is_some() {
             self.requests.hear(&message);
@@ -384,7 +384,7 @@ impl<'a, W: Write> Terminal<'a, W> {
     /// Counts and reports a request that the client does not send.
     fn refuse(&mut self, reason: &impl ToString) -> Result<(), CliError> {
         self.requests.add_failed();
-        self.note(&reason.to_string())
+        self.print_note(&reason.to_string())
     }
 
     fn prices(&mut self, order: &Order) -> Result<Prices, String> {
@@ -408,7 +408,7 @@ impl<'a, W: Write> Terminal<'a, W> {
             Err(reason) => return Ok(Err(reason)),
         };
         let number = self.take_ref()?;
-        self.note(&format!("enter ref {number}{}", shown(order.options.client_order_id)))?;
+        self.print_note(&format!("enter ref {number}{}", shown(order.options.client_order_id)))?;
         let mut enter = Enter::new(number, side, quantity, symbol, price, time_in_force);
         enter.display = if order.hidden { b'N' } else { b'Y' };
         if last_date != 0 {
@@ -449,7 +449,7 @@ impl<'a, W: Write> Terminal<'a, W> {
         let now = if order.terms.expires_at.is_some() { self.exchange_time()? } else { 0 };
         let number = self.take_ref()?;
         let id = shown(client_order_id);
-        self.note(&format!("replace ref {original} by ref {number}{id}"))?;
+        self.print_note(&format!("replace ref {original} by ref {number}{id}"))?;
         let mut replace = Replace::new(original, number, quantity, price);
         let options =
             Options { client_order_id, ..order.terms.repeat_in(&mut replace, Nanos(now)) };
@@ -470,26 +470,26 @@ impl<'a, W: Write> Terminal<'a, W> {
                 return self.replace(order, quantity, limit, client_order_id);
             }
             Action::Cancel { order, quantity } => {
-                self.note(&format!("cancel ref {order} down to {quantity}"))?;
+                self.print_note(&format!("cancel ref {order} down to {quantity}"))?;
                 let message = emitted(|out| Cancel::new(order, quantity).emit(no_options, out));
                 Sent { request: Request::Cancel { order, quantity }, message }
             }
             Action::Modify { order, side, quantity } => {
-                self.note(&format!("modify ref {order}"))?;
+                self.print_note(&format!("modify ref {order}"))?;
                 let modify = Modify::new(order, side, quantity);
                 let message = emitted(|out| modify.emit(no_options, out));
                 Sent { request: Request::Modify(order), message }
             }
             Action::CancelAll { symbol, firm } => {
                 let number = self.take_ref()?;
-                self.note(&format!("cancel all, ref {number}"))?;
+                self.print_note(&format!("cancel all, ref {number}"))?;
                 let of = if firm { MassCancel::of_all_ports } else { MassCancel::new };
                 let message = emitted(|out| of(number, symbol).emit(no_options, out));
                 Sent { request: Request::OfFirm(number), message }
             }
             Action::SwitchEntry { enables, firm } => {
                 let number = self.take_ref()?;
-                self.note(&format!("switch order entry, ref {number}"))?;
+                self.print_note(&format!("switch order entry, ref {number}"))?;
                 let of = if firm { EntrySwitch::of_all_ports } else { EntrySwitch::new };
                 let message = emitted(|out| of(number, enables).emit(no_options, out));
                 Sent { request: Request::OfFirm(number), message }
@@ -587,7 +587,7 @@ impl<'a, W: Write> Terminal<'a, W> {
         }
         self.query_account()?;
         for ignored in self.requests.end(&self.orders) {
-            self.note(if self.is_over { "a request was not answered" } else { &ignored })?;
+            self.print_note(if self.is_over { "a request was not answered" } else { &ignored })?;
         }
         Ok(())
     }
@@ -605,11 +605,11 @@ impl<'a, W: Write> Terminal<'a, W> {
         };
         match self.exchange.session().1 {
             Some(Disconnect { orders: DisconnectPolicy::Keep, .. }) => Ok(()),
-            Some(Disconnect { grace, .. }) => self.note(&format!(
+            Some(Disconnect { grace, .. }) => self.print_note(&format!(
                 "{orders}: the exchange cancels open orders {grace:?} after the logout, unless \
                      the port logs in again"
             )),
-            None => self.note(&format!(
+            None => self.print_note(&format!(
                 "{orders}: the exchange may cancel open orders after the logout, if the port is \
                  defined so"
             )),
@@ -617,7 +617,7 @@ impl<'a, W: Write> Terminal<'a, W> {
     }
 
     /// Prints a note of the client itself; with `--json` it goes to standard error.
-    fn note(&mut self, text: &str) -> Result<(), CliError> {
+    fn print_note(&mut self, text: &str) -> Result<(), CliError> {
         if self.args.json {
             eprintln!("{text}");
             return Ok(());

@@ -22,7 +22,7 @@ const DENIAL_TIME: Duration = Duration::from_millis(300);
 
 /// Tries order entry as FIX gateway and API use it, if this host leads a venue.
 pub(super) fn connection(config: &Config) -> Option<Finding> {
-    let address = config.venue()?.own(Endpoint::OrderEntry);
+    let address = config.venue()?.own_address(Endpoint::OrderEntry);
     let entry = &config.service()?.order_entry;
     let is_reachable = entry.backend == Backend::Kernel || address != entry.listen;
     if !is_reachable || !ControlPlane::separate(config).role().leads() {

@@ -118,7 +118,7 @@ impl Machine {
             let applied = self.engine.apply(header, payload, &mut Nowhere);
             applied.unwrap_or_else(|error| panic!("frame {}: {error}", header.index));
             for (sequence, record) in (header.first_sequence..).zip(records(payload)) {
-                self.note(sequence, record);
+                self.learn_command(sequence, record);
             }
         }
         if self.applied.is_multiple_of(SAMPLE_FRAMES) {
@@ -138,7 +138,7 @@ impl Machine {
         Some(StateHash { header, at_sequence, hash, reserved: [0; 24] }.lines().to_vec())
     }
 
-    fn note(&mut self, sequence: u64, record: &[Line]) {
+    fn learn_command(&mut self, sequence: u64, record: &[Line]) {
         if let Some(start) = TermStart::view(record).filter(|_| kind(record) == TermStart::KIND) {
             (self.term, self.epochs) = (start.term, [Epoch::NONE; BROKERS as usize]);
         } else if let Some(agreed) =

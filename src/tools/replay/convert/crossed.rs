@@ -25,7 +25,7 @@ impl Step<'_> {
         match book.phase {
             Phase::Continuous if !book.held.is_empty() && book.unconfirmed.is_empty() => {
                 book.phase = Phase::Call;
-                self.out.note(Repair::Withdrawn);
+                self.out.count_repair(Repair::Withdrawn);
                 self.withdraw();
             }
             Phase::Call if !book.held.is_crossed() => {

@@ -158,7 +158,7 @@ impl Converter {
     pub(crate) fn take(&mut self, event: &Event) {
         (self.out.place, self.out.expected) = (event.place, Expected::default());
         if event.went_back {
-            self.out.note(Repair::Backwards);
+            self.out.count_repair(Repair::Backwards);
         }
         match event.message {
             Message::Book(index, action) | Message::Correction(index, action) => {
@@ -166,7 +166,7 @@ impl Converter {
                     let mut step = Step { index, book, out: &mut self.out, users: &mut self.users };
                     step.take(action);
                     if let Message::Correction(..) = event.message {
-                        step.out.note(Repair::Corrected);
+                        step.out.count_repair(Repair::Corrected);
                     }
                     if let Message::Correction(_, Action::Add { id, terms }) = event.message {
                         step.note_late(id, terms);
@@ -176,9 +176,9 @@ impl Converter {
                     }
                 }
             }
-            Message::LeftOut(repair) => self.out.note(repair),
+            Message::LeftOut(repair) => self.out.count_repair(repair),
             Message::Cross(shares) => {
-                self.out.note(Repair::Cross);
+                self.out.count_repair(Repair::Cross);
                 self.out.traded(0, 0, u32::try_from(shares).unwrap_or(u32::MAX));
             }
             Message::Other => {}
@@ -210,8 +210,8 @@ impl Converter {
 }
 
 impl Output {
-    fn note(&mut self, repair: Repair) {
-        self.repairs.note(repair, self.place);
+    fn count_repair(&mut self, repair: Repair) {
+        self.repairs.count_repair(repair, self.place);
     }
 
     fn traded(&mut self, book: usize, price: u32, shares: u32) {
@@ -250,7 +250,7 @@ impl Step<'_> {
                     self.release();
                     self.add(new_id, Terms { price, shares, ..order.terms });
                 }
-                None => self.out.note(Repair::UnknownOrder),
+                None => self.out.count_repair(Repair::UnknownOrder),
             },
             Action::Modify { id, terms } => _ = self.modify(id, terms),
             Action::Snapshot => {
@@ -299,7 +299,7 @@ impl Step<'_> {
 
     fn end_snapshot(&mut self) {
         while let Some(id) = self.book.unconfirmed.pop_first() {
-            self.out.note(Repair::Corrected);
+            self.out.count_repair(Repair::Corrected);
             self.cancel(id, u32::MAX);
         }
     }
@@ -373,17 +373,17 @@ impl Step<'_> {
     fn add(&mut self, id: u64, terms: Terms) {
         let Terms { side, price, shares } = terms;
         if self.find(id).is_some() {
-            self.out.note(Repair::Duplicate);
+            self.out.count_repair(Repair::Duplicate);
             self.cancel(id, u32::MAX);
         }
         if !is_in_range(price, shares) {
-            return self.out.note(Repair::OutOfRange);
+            return self.out.count_repair(Repair::OutOfRange);
         }
         self.cancel_stale(side.other(), |other| {
             rank(side.other(), other) <= rank(side.other(), price)
         });
         if self.book.phase == Phase::Call || self.book.entered.is_crossed_by(side, price) {
-            self.out.note(Repair::Held);
+            self.out.count_repair(Repair::Held);
             self.users.catch_up();
             self.book.held.add_after(id, terms, 0, self.users.newest);
         } else {
@@ -397,7 +397,7 @@ impl Step<'_> {
             && let Some((id, order)) = self.first(side)
             && is_stale(order.terms.price)
         {
-            self.out.note(Repair::Stale);
+            self.out.count_repair(Repair::Stale);
             self.cancel(id, u32::MAX);
         }
     }
@@ -411,7 +411,7 @@ impl Step<'_> {
             if self.book.entered.is_crossed_by(terms.side, terms.price) || self.find(id).is_some() {
                 self.book.postponed.insert(id, terms);
             } else {
-                self.out.note(Repair::Earlier);
+                self.out.count_repair(Repair::Earlier);
                 self.add(id, terms);
                 self.note_late(id, terms);
             }
@@ -424,18 +424,18 @@ impl Step<'_> {
             && let Some(terms) =
                 self.book.earlier.remove(&id).or_else(|| self.book.postponed.remove(&id))
         {
-            self.out.note(Repair::Earlier);
+            self.out.count_repair(Repair::Earlier);
             self.add(id, terms);
             self.note_late(id, terms);
         }
         let found = self.find(id).map(|order| order.terms);
         match found {
-            None => self.out.note(Repair::UnknownOrder),
+            None => self.out.count_repair(Repair::UnknownOrder),
             // The fill of an iceberg can exceed what it displays.
             Some(terms)
                 if shares > terms.shares && !matches!(how, Removal::Delete | Removal::Fill) =>
             {
-                self.out.note(Repair::Excess);
+                self.out.count_repair(Repair::Excess);
             }
             Some(_) => {}
         }
@@ -453,7 +453,7 @@ impl Step<'_> {
                 self.out.expected.exact = [0; 2];
             }
             (Removal::ExecuteElsewhere, Some(_)) => {
-                self.out.note(Repair::OtherPrice);
+                self.out.count_repair(Repair::OtherPrice);
                 self.cancel(id, shares);
             }
             (Removal::ExecuteElsewhere, None) => {}

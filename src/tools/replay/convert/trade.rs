@@ -33,7 +33,7 @@ impl Step<'_> {
     ) {
         self.out.traded(self.index, price, shares);
         if !is_in_range(price, shares) {
-            self.out.note(Repair::OutOfRange);
+            self.out.count_repair(Repair::OutOfRange);
             return fills.iter().for_each(|&(id, shares)| self.cancel(id, shares));
         }
         let filled = || fills.iter().filter_map(|(id, _)| self.find(*id)).map(|it| it.terms);
@@ -51,7 +51,7 @@ impl Step<'_> {
         {
             // Displayed orders would trade first. Each fill is counted as a repair already.
             if fills.is_empty() {
-                self.out.note(Repair::HiddenLeftOut);
+                self.out.count_repair(Repair::HiddenLeftOut);
             }
         } else if trade.shares > 0 {
             self.out.expected.exact[1] = fills.is_empty().into();
@@ -78,7 +78,11 @@ impl Step<'_> {
             let Some(Order { terms, .. }) = self.find(id) else { continue };
             if (terms.side, terms.price) != level || self.book.held.get(id).is_some() {
                 let is_blocked = terms.price == trade.price && self.book.phase == Phase::Damaged;
-                self.out.note(if is_blocked { Repair::OutOfTurn } else { Repair::OtherPrice });
+                self.out.count_repair(if is_blocked {
+                    Repair::OutOfTurn
+                } else {
+                    Repair::OtherPrice
+                });
                 self.cancel(id, shares);
             } else if let Some((_, sum, rows)) = merged.iter_mut().find(|it| it.0 == id) {
                 (*sum, *rows) = (sum.saturating_add(shares), *rows + 1);
@@ -93,10 +97,10 @@ impl Step<'_> {
             let shares = filled.min(open).min(left);
             left -= shares;
             if !is_best {
-                self.out.note(Repair::OutOfTurn);
+                self.out.count_repair(Repair::OutOfTurn);
                 self.cancel(id, filled);
             } else if self.book.overtaken.contains(&id) && self.has_user(*trade) {
-                self.out.note(Repair::Withheld);
+                self.out.count_repair(Repair::Withheld);
                 self.cancel(id, filled);
                 trade.shares -= shares;
             } else {
@@ -118,7 +122,7 @@ impl Step<'_> {
         let shows_rest =
             rest.shares > 0 && best.is_some_and(|(at, all)| at == price && all > displayed.into());
         if shows_rest || !self.bring_to_front(trade, hits) {
-            self.out.note(Repair::Shifted);
+            self.out.count_repair(Repair::Shifted);
             let level = self.book.entered.level(side, price);
             self.book.shifted.entry((side, price)).or_insert_with(|| Queue::of(level));
         }
@@ -170,7 +174,7 @@ impl Step<'_> {
         {
             return false;
         }
-        self.out.note(Repair::Requeued);
+        self.out.count_repair(Repair::Requeued);
         for (id, order) in others {
             self.cancel(id, u32::MAX);
             self.enter(id, order.terms, order.after_user);

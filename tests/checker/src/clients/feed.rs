@@ -35,7 +35,7 @@ pub(super) fn run(shared: &Shared) -> Result<(), Failure> {
             shared.records().feed.push(Numbered { at: now(), session, number, message });
         }
         other => {
-            shared.note("feed", format_args!("{other:?}"));
+            shared.log("feed", format_args!("{other:?}"));
             if let FeedItem::SessionBegan(began) = other {
                 session = began.text();
             }

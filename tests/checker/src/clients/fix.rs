@@ -234,7 +234,7 @@ pub(super) fn run(shared: &Shared, party: Party) -> ! {
         Session { shared, party, pace, next_out: 1, next_in: 1, must_reset: true, sent };
     loop {
         if let Err(error) = Connection::open(party.port).and_then(|c| session.trade(c)) {
-            shared.note(party.name, error);
+            shared.log(party.name, error);
         }
         thread::sleep(4 * PAUSE);
     }
@@ -243,7 +243,7 @@ pub(super) fn run(shared: &Shared, party: Party) -> ! {
 impl Session<'_> {
     fn send(&mut self, connection: &mut Connection, kind: &str, fields: &str) -> io::Result<()> {
         let shown = fields.split("554=").next().unwrap_or_default();
-        self.shared.note(self.party.name, format_args!("> 35={kind}|34={}|{shown}", self.next_out));
+        self.shared.log(self.party.name, format_args!("> 35={kind}|34={}|{shown}", self.next_out));
         self.next_out += 1;
         connection.write(kind, self.next_out - 1, fields)
     }
@@ -270,7 +270,7 @@ impl Session<'_> {
                 }
                 continue;
             };
-            shared.note(party.name, format_args!("< {}", message.text));
+            shared.log(party.name, format_args!("< {}", message.text));
             heard = now();
             let number = message.number(34).unwrap_or(0);
             let is_low = number < self.next_in && message.get(43) != "Y";
@@ -335,7 +335,7 @@ impl Session<'_> {
                 connection.write("4", next, &fill(number))?;
             }
             self.shared.records().fix.entry(self.party.port).or_default().resent.insert(*step);
-            self.shared.note(self.party.name, format_args!("> again 34={number}|{fields}"));
+            self.shared.log(self.party.name, format_args!("> again 34={number}|{fields}"));
             connection.write(kind, number, &format!("43=Y|122={time}|{fields}"))?;
             next = number + 1;
         }

@@ -125,7 +125,7 @@ impl Shared {
     }
 
     /// Adds a line to `clients.log`, which people read to find the cause of a finding.
-    fn note(&self, client: &str, line: impl Display) {
+    fn log(&self, client: &str, line: impl Display) {
         let line = format!("{} {client}: {line}\n", now());
         let _only_for_people = (&self.transcript).write_all(line.as_bytes());
     }

@@ -153,7 +153,7 @@ pub(super) fn run(shared: &Shared, party: Party, rate: Option<u64>) -> ! {
         let connection =
             broker.connect(|session, sequence| log_in(party.port, &secret, session, sequence));
         if let Err(error) = connection.and_then(|connection| broker.trade(connection)) {
-            shared.note(party.name, error);
+            shared.log(party.name, error);
         }
         thread::sleep(PAUSE);
     }
@@ -203,7 +203,7 @@ impl<'a> OuchClient<'a> {
 
     fn note_login(&self) {
         let Self { session, next, .. } = self;
-        self.shared.note(self.party.name, format_args!("logged in to {session} at {next}"));
+        self.shared.log(self.party.name, format_args!("logged in to {session} at {next}"));
     }
 
     /// The steps that are to be sent now.
@@ -217,7 +217,7 @@ impl<'a> OuchClient<'a> {
     /// Records a step as sent, and returns its message if OUCH has one.
     pub(super) fn add(&mut self, step: Step) -> Option<&[u8]> {
         let pending = Pending { step, message: message(&step)?, first_sent: now() };
-        self.shared.note(self.party.name, format_args!("> {step:?}"));
+        self.shared.log(self.party.name, format_args!("> {step:?}"));
         self.shared.records().ouch_of(self.party).sent.push((self.session.text(), step));
         Some(&self.pending.entry(step.number.into()).or_insert(pending).message)
     }
@@ -225,7 +225,7 @@ impl<'a> OuchClient<'a> {
     /// Records the next message of the stream; `None` is the end of the session.
     pub(super) fn record(&mut self, message: Option<Wire>) {
         let Self { shared, party, next: number, .. } = *self;
-        shared.note(party.name, format_args!("< {number} {message:?}"));
+        shared.log(party.name, format_args!("< {number} {message:?}"));
         let heard = Numbered { at: now(), session: self.session.text(), number, message };
         shared.records().ouch_of(party).heard.push(heard);
         self.has_ended = message.is_none();

@@ -52,7 +52,7 @@ pub(super) fn run(shared: &Shared, python: &Path) -> Result<(), Failure> {
         }
         for step in if is_on { pace.due(shared) } else { Vec::new() } {
             let (kind, fields) = request(&step);
-            shared.note(QUICKFIX.name, format_args!("> 35={kind}|{fields}"));
+            shared.log(QUICKFIX.name, format_args!("> 35={kind}|{fields}"));
             shared.records().fix.entry(port).or_default().sent.insert(step.number, (now(), step));
             input.write_all(format!("{kind} {fields}\n").as_bytes())?;
         }
@@ -63,7 +63,7 @@ pub(super) fn run(shared: &Shared, python: &Path) -> Result<(), Failure> {
                 return Err(format!("QuickFIX, {}", child.wait()?).into());
             }
         };
-        shared.note(QUICKFIX.name, &line);
+        shared.log(QUICKFIX.name, &line);
         let (word, text) = line.split_once(' ').unwrap_or_default();
         let message = Message { at: now(), text: text.to_owned() };
         match word {

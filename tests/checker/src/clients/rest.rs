@@ -175,7 +175,7 @@ pub(crate) fn send(
     });
     for attempt in 0..ATTEMPTS {
         let (status, json) = shared.key.call(host.take(), (method, &path, &body), 2 << attempt);
-        shared.note(REST.name, format_args!("{method} {path} {body} < {status} {json}"));
+        shared.log(REST.name, format_args!("{method} {path} {body} < {status} {json}"));
         let code = json["code"].as_str().unwrap_or_default().to_owned();
         let answer = Answer { at: now(), status, code, order: OrderRow::new(&json) };
         let (is_unknown, made) = (answer.is_unknown(), answer.order.as_ref().map(|row| row.id));

@@ -18,7 +18,7 @@ pub(super) fn run(shared: &Shared) -> ! {
     let mut random = random_for(shared.seed, "stream");
     loop {
         if let Err(error) = listen(shared, random.pick(&[None, Some(1), Some(2), Some(3)])) {
-            shared.note("WebSocket", error);
+            shared.log("WebSocket", error);
         }
         end_span(shared);
         thread::sleep(8 * PAUSE);
@@ -47,7 +47,7 @@ fn listen(shared: &Shared, host: Option<u32>) -> Result<(), Failure> {
     ] {
         socket.send(Message::text(request.to_string()))?;
     }
-    shared.note("WebSocket", format_args!("connected to {address}"));
+    shared.log("WebSocket", format_args!("connected to {address}"));
     shared.records().stream.push(Span { began: now(), ..Span::default() });
     loop {
         let Message::Text(text) = socket.read()? else { continue };
@@ -55,7 +55,7 @@ fn listen(shared: &Shared, host: Option<u32>) -> Result<(), Failure> {
         if message["channel"] == "stats" {
             continue;
         }
-        shared.note("WebSocket", &text);
+        shared.log("WebSocket", &text);
         if message["type"] == "error" {
             return Ok(());
         }

@@ -28,7 +28,7 @@ pub(super) fn run(shared: &Shared) -> ! {
         let secret = shared.secret(UFO.port);
         let client = broker.connect(|session, sequence| log_in(&secret, session, sequence));
         if let Err(error) = client.and_then(|client| trade(shared, &mut broker, client)) {
-            shared.note(UFO.name, error);
+            shared.log(UFO.name, error);
         }
         thread::sleep(PAUSE);
     }
@@ -89,7 +89,7 @@ fn trade(
         }
         if client.resumptions() != resumptions {
             resumptions = client.resumptions();
-            shared.note(UFO.name, format_args!("resumed at {}", client.next_sequence()));
+            shared.log(UFO.name, format_args!("resumed at {}", client.next_sequence()));
             sent_at = 0;
         }
     }

@@ -69,7 +69,7 @@ impl Judge {
         self.rounds.iter().fold(0, |all, round| all | round)
     }
 
-    fn note(&mut self, Round { heard, others_hear, has_broker, leads }: Round) {
+    fn add_round(&mut self, Round { heard, others_hear, has_broker, leads }: Round) {
         self.rounds.rotate_right(1);
         self.rounds[0] = heard;
         let is_silent = self.heard() == 0;
@@ -151,7 +151,7 @@ impl Reachability {
         let round = probes.next_round(tag, host_bit(self.host));
         if let Some(heard) = round {
             let others_hear = facts.get("replica.others_hear_probes") != 0;
-            judge.note(Round { heard, others_hear, has_broker, leads: facts.leads() });
+            judge.add_round(Round { heard, others_hear, has_broker, leads: facts.leads() });
         }
         shared.set_probes([tag, round.map_or(0, |_| judge.heard())]);
         match [before, judge.verdict].map(|verdict| verdict == Verdict::Isolated) {
@@ -182,7 +182,7 @@ mod tests {
     fn play(rounds: &str) -> String {
         let mut judge = Judge::default();
         let verdicts = rounds.chars().map(|round| {
-            judge.note(Round {
+            judge.add_round(Round {
                 heard: (round == 'p').into(),
                 others_hear: round != '-',
                 has_broker: round == 'b',

@@ -32,7 +32,7 @@ pub(crate) struct DayStart {
 
 impl DayStart {
     /// The follower calls this after each batch, under the write lock.
-    pub(crate) fn note(&self, is_under_way: bool) {
+    pub(crate) fn set_under_way(&self, is_under_way: bool) {
         if is_under_way != self.is_under_way() {
             *lock(&self.changed_at) = Some(Instant::now());
             self.version.fetch_add(1, Ordering::AcqRel);

@@ -124,7 +124,7 @@ impl Market {
         let is_starting = state.view().is_starting();
         // The changes of a day's start are published together, once it is complete.
         let changes = if is_starting { Vec::new() } else { state.ledger.take_changes() };
-        self.day_start.note(is_starting);
+        self.day_start.set_under_way(is_starting);
         self.lacks_day.store(state.lacks_day(), Ordering::Relaxed);
         self.is_firm_stopped.store(state.limits.is_firm_stopped(), Ordering::Relaxed);
         RwLockWriteGuard::unlock_fair(state);

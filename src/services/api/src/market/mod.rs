@@ -85,7 +85,7 @@ impl Market {
         let mut pending = Pending::default();
         pending.begin_term(state.term().count);
         let day_start = DayStart::default();
-        day_start.note(state.view().is_starting());
+        day_start.set_under_way(state.view().is_starting());
         Ok(Some(Arc::new(Self {
             day_start,
             priority: Priority::default(),

@@ -149,7 +149,7 @@ impl State {
         self.follower.follow_orders(start.plus(LOCKED_BYTES_MAX), &mut applier)?;
         self.books.trail.lead(&self.follower);
         let log = self.follower.events();
-        freshness.note(log.position(), log.committed());
+        freshness.note_progress(log.position(), log.committed());
         Ok(Batch { has_backlog: log.position() < committed, ..applier.batch })
     }
 
@@ -237,7 +237,7 @@ fn ledger_before(
         earlier.follow_orders(batch_end, &mut ledger)?;
         ledger.discard_notifications();
         ledger.spill(|_| false);
-        freshness.note(earlier.events().position(), next.committed());
+        freshness.note_progress(earlier.events().position(), next.committed());
     }
     Ok(ledger)
 }

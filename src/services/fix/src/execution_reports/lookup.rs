@@ -223,7 +223,9 @@ impl NamedOrder<'_> {
     fn ouch_order(self) -> Result<OuchOrder, Rejection> {
         match self {
             Self::Open(order) => Ok(OuchOrder::of(order)),
-            Self::InFlight(pending) => pending.user_ref_num.map(OuchOrder::own).ok_or(UNKNOWN),
+            Self::InFlight(pending) => {
+                pending.user_ref_num.map(OuchOrder::of_gateway).ok_or(UNKNOWN)
+            }
         }
     }
 }

@@ -202,7 +202,7 @@ impl MarketState {
         if is_first_reader {
             books.trail.lead(follower);
         }
-        freshness.note(follower.events().position(), follower.events().committed());
+        freshness.note_progress(follower.events().position(), follower.events().committed());
         Ok(follower.events().position() < end)
     }
 }

@@ -60,7 +60,7 @@ pub(crate) struct MassCancels {
 }
 
 impl MassCancels {
-    pub(crate) fn note(&mut self, report: &MassCancelReport) {
+    pub(crate) fn remember(&mut self, report: &MassCancelReport) {
         self.skipped.retain(|_, skipped| skipped.event != report.event);
         if self.answers.len() >= ANSWERS_MAX {
             self.answers.clear();
@@ -69,14 +69,14 @@ impl MassCancels {
             .insert(report.cl_ord_id, MassCancelReport { is_repeated: true, ..report.clone() });
     }
 
-    /// As [`MassCancels::note`], for a message from the journal.
+    /// As [`MassCancels::remember`], for a message from the journal.
     pub(crate) fn note_message(&mut self, message: &[u8]) {
         if value_of(message, tag::MSG_TYPE) != Some(b"r") {
             return;
         }
         let field = |tag| value_of(message, tag).unwrap_or_default();
         let text = |tag| str::from_utf8(field(tag)).unwrap_or_default();
-        self.note(&MassCancelReport {
+        self.remember(&MassCancelReport {
             event: number_of(field(tag::ORDER_ID)).unwrap_or(0),
             time: time_of(text(tag::TRANSACT_TIME)).unwrap_or_default(),
             cl_ord_id: ClientOrderId::new(text(tag::CL_ORD_ID)).unwrap_or_default(),

@@ -52,7 +52,7 @@ struct LoggedReject {
 
 impl Refusals {
     /// Records the request that this report refuses, if any.
-    pub(crate) fn note(&mut self, report: &Report) {
+    pub(crate) fn remember(&mut self, report: &Report) {
         match report {
             Report::OrderReject(reject) if !reject.is_status => {
                 self.note_order(reject.cl_ord_id, reject.reason);
@@ -65,7 +65,7 @@ impl Refusals {
         }
     }
 
-    /// As [`Refusals::note`], for a message from the journal.
+    /// As [`Refusals::remember`], for a message from the journal.
     pub(crate) fn note_message(&mut self, message: &[u8]) {
         let field = |tag| value_of(message, tag).unwrap_or_default();
         let id = |tag| str::from_utf8(field(tag)).ok().and_then(ClientOrderId::new);

@@ -149,7 +149,7 @@ pub(crate) struct OuchOrder {
 
 impl OuchOrder {
     /// An order that the gateway has entered.
-    pub(crate) const fn own(user_ref_num: u32) -> Self {
+    pub(crate) const fn of_gateway(user_ref_num: u32) -> Self {
         Self { user_ref_idx: OWN_CHANNEL, user_ref_num }
     }
 
@@ -398,7 +398,7 @@ impl Requests {
     /// The order that will take this one's place if the oldest request for it is carried out.
     pub(crate) fn successor(&self, order: OuchOrder) -> Option<OuchOrder> {
         let oldest = self.by_target.get(&order)?.front()?;
-        self.get(*oldest)?.user_ref_num.map(OuchOrder::own)
+        self.get(*oldest)?.user_ref_num.map(OuchOrder::of_gateway)
     }
 
     /// Begins an OUCH session, in which all unanswered requests are unsent. Returns their number.
@@ -476,7 +476,7 @@ impl Requests {
         if self.numbers.contains(&target.user_ref_num) {
             for sent in self.sent.iter().rev() {
                 if let Sent::Numbered { key, user_ref_num } = *sent
-                    && chain.last() == Some(&OuchOrder::own(user_ref_num))
+                    && chain.last() == Some(&OuchOrder::of_gateway(user_ref_num))
                 {
                     chain.extend(self.get(key).and_then(|pending| pending.target));
                 }
@@ -553,8 +553,8 @@ impl Requests {
     /// Remembers what a resend of the request that this report answers must be told.
     pub(crate) fn note_answer(&mut self, report: &Report) {
         match report {
-            Report::MassCancel(report) => self.mass_cancels.note(report),
-            _ => self.refusals.note(report),
+            Report::MassCancel(report) => self.mass_cancels.remember(report),
+            _ => self.refusals.remember(report),
         }
     }
 
@@ -648,7 +648,7 @@ mod tests {
     use super::*;
     use crate::report::MassCancelReport;
 
-    const ORDER: Option<OuchOrder> = Some(OuchOrder::own(7));
+    const ORDER: Option<OuchOrder> = Some(OuchOrder::of_gateway(7));
 
     fn add(requests: &mut Requests, request: Request) -> RequestKey {
         requests.add(PendingRequest::new(1, request, RequestIds::default()))
@@ -741,7 +741,7 @@ mod tests {
         requests.next_unsent();
         requests.mark_sent(replace, &mut next, ORDER);
         let cancel = add(&mut requests, Request::Cancel);
-        let new = OuchOrder::own(8);
+        let new = OuchOrder::of_gateway(8);
         assert_eq!(requests.mark_sent_early(cancel, new), [ORDER.unwrap(), new]);
         requests.all.values_mut().for_each(|pending| pending.received -= Duration::from_secs(2));
         assert!(requests.close_overdue(Duration::from_secs(1)).is_empty());

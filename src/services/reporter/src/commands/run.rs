@@ -230,7 +230,7 @@ fn follow(
         match storing.step() {
             Ok(progress) => {
                 failures.end();
-                watch.freshness.note(progress.position, watch.tail.events().committed());
+                watch.freshness.note_progress(progress.position, watch.tail.events().committed());
                 storing.tend_new_day(progress.day);
                 if progress.events < LARGE {
                     let pace = Duration::from_micros(PACE_US * progress.events);

@@ -83,7 +83,7 @@ impl Trail {
 
     /// Publishes the log position of the books after a batch.
     pub fn advance(&self, log: &Reader) {
-        self.freshness.note(log.position(), log.committed());
+        self.freshness.note_progress(log.position(), log.committed());
         self.books.store(log.position().0, Ordering::Release);
         self.has_advanced.notify_waiters();
     }

@@ -56,7 +56,7 @@ pub(crate) fn name_of(day: &Path) -> String {
     day.file_name().unwrap_or_default().display().to_string()
 }
 
-fn names(directory: &Path) -> Result<BTreeSet<String>, Trouble> {
+fn day_names(directory: &Path) -> Result<BTreeSet<String>, Trouble> {
     match sessions(directory) {
         Err(error) if error.kind() != ErrorKind::NotFound => {
             Err(Trouble::of_file(directory, &error))
@@ -88,8 +88,8 @@ impl Copies<'_> {
     /// Fails unless the directory is the storage with the `recorded` days.
     pub(crate) fn recognize(&self, recorded: Option<&Verified>) -> Result<(), Trouble> {
         let refuse = |state| Err(Trouble::at(state, self.directory));
-        let stored = names(self.directory)?;
-        let own = names(self.archive)?;
+        let stored = day_names(self.directory)?;
+        let own = day_names(self.archive)?;
         let Some(record) = recorded else {
             // An earlier release removed days without a record. Their copies show the storage.
             let Some(oldest) = own.first().filter(|_| !self.is_mounted()) else { return Ok(()) };
@@ -122,13 +122,13 @@ impl Copies<'_> {
             return Err(Trouble::at(State::Url, self.directory));
         }
         let events = |day: &Path| Some(Summary::read(day).ok()?.events);
-        let own = names(self.archive)?.into_iter();
+        let own = day_names(self.archive)?.into_iter();
         let own: BTreeMap<_, _> = own
             .filter_map(|name| events(&self.archive.join(&name)).map(|day| (name, day)))
             .collect();
         let Some((oldest, begins)) = own.first_key_value() else { return Ok(()) };
         let mut foreign = None;
-        for name in names(self.directory)?.iter().rev() {
+        for name in day_names(self.directory)?.iter().rev() {
             let path = self.directory.join(name);
             let Some(theirs) = events(&path) else { continue };
             if name < oldest && theirs.last_sequence < begins.first_sequence {
@@ -147,7 +147,7 @@ impl Copies<'_> {
 
     /// Extends `record` by the copies that follow it, up to the first that is missing or damaged.
     pub(crate) fn verify(&self, record: &mut Option<Verified>) -> Result<(), Trouble> {
-        let own = names(self.archive)?;
+        let own = day_names(self.archive)?;
         let days = self.verify_days(&own, record);
         let closings = record.as_mut().map_or(Ok(()), |record| {
             if !record.mounted_on.contains(&self.host) && self.is_mounted() {
@@ -166,7 +166,7 @@ impl Copies<'_> {
     ) -> Result<(), Trouble> {
         let is_first = record.is_none();
         let mut next = record.clone().unwrap_or_default();
-        let stored = names(self.directory)?;
+        let stored = day_names(self.directory)?;
         let after = next.last_day.clone();
         // Only a day of the archive shows that those before it are of this history.
         let last = own.intersection(&stored).last();

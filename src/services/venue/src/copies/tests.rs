@@ -27,7 +27,7 @@ fn a_directory_is_the_storage_only_with_the_recorded_days_and_on_its_mount() {
     let [archive, directory] = &["own", "copies"].map(|name| archived(&scratch, name, 5));
     let (copies, mut record) = (Copies { directory, archive, host: 1 }, None);
     let state = |record| copies.recognize(record).err().map(|trouble| trouble.state);
-    let days = Vec::from_iter(names(archive).unwrap());
+    let days = Vec::from_iter(day_names(archive).unwrap());
     // As an earlier release left it.
     fs::remove_dir_all(archive.join(&days[0])).unwrap();
     assert_eq!(state(None), None);
@@ -51,7 +51,7 @@ fn a_directory_is_the_storage_only_with_the_recorded_days_and_on_its_mount() {
 fn a_lost_day_is_found_under_a_name_that_the_archive_does_not_have() {
     let scratch = Scratch::in_memory();
     let [archive, directory] = &["own", "copies"].map(|name| archived(&scratch, name, 5));
-    let (copies, last) = (Copies { directory, archive, host: 1 }, names(archive).unwrap());
+    let (copies, last) = (Copies { directory, archive, host: 1 }, day_names(archive).unwrap());
     let last = last.last().unwrap();
     fs::rename(archive.join(last), scratch.join("away")).unwrap();
     copies.check_history().expect("another host may be ahead");

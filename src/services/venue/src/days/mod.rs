@@ -266,7 +266,7 @@ impl Market {
         venue: &Venue,
         grant: &Grant,
     ) -> Result<(), Failure> {
-        let mut clerk = Clerk::login(grant, venue.own(Endpoint::Admin).into())?;
+        let mut clerk = Clerk::login(grant, venue.own_address(Endpoint::Admin).into())?;
         let Some(last) = self.last.filter(|last| last.session == clerk.session()) else {
             // The node has started a day that this program has not read yet.
             return Ok(());

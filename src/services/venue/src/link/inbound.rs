@@ -117,9 +117,10 @@ pub(super) async fn own_service(link: &Link, relay: Relay) -> io::Result<Stream>
     if link.leader.elected().await != Some(host) {
         return Err(io::Error::other(format!("host {host} does not lead")));
     }
-    let stream = TcpStream::connect(link.venue.own(relay.endpoint())).await.map_err(|error| {
-        io::Error::other(format!("the {name} of host {host} does not answer: {error}"))
-    })?;
+    let stream =
+        TcpStream::connect(link.venue.own_address(relay.endpoint())).await.map_err(|error| {
+            io::Error::other(format!("the {name} of host {host} does not answer: {error}"))
+        })?;
     stream.set_nodelay(true)?;
     Ok(Box::new(stream))
 }

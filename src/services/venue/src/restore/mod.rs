@@ -143,7 +143,7 @@ fn from_backup(args: &Args, directory: &Path) -> Result<(), Failure> {
         check_address(config)?;
         backup.unpack(config, &mut made)?;
         for name in ["control", "identity", "tokens", "confirmed-time"] {
-            made.note(&config.control().directory.join(name));
+            made.record_if_missing(&config.control().directory.join(name));
         }
         restored = Some(args.begin_generation(config, backup.manifest.incarnation)?);
         make_tokens(config)

@@ -28,7 +28,7 @@ pub(super) struct Made(Vec<PathBuf>);
 
 impl Made {
     /// Records the highest part of `path` that does not exist yet.
-    pub(super) fn note(&mut self, path: &Path) {
+    pub(super) fn record_if_missing(&mut self, path: &Path) {
         let missing = path.ancestors().take_while(|path| path.symlink_metadata().is_err());
         self.0.extend(missing.last().map(Path::to_owned));
     }
@@ -111,7 +111,7 @@ impl Backup<'_> {
             files.push((name::ACCESS.into(), to.to_owned()));
         }
         for (name, to) in files.iter().filter(|(_, to)| !to.exists()) {
-            made.note(to);
+            made.record_if_missing(to);
             write_new(to, open(&self.directory.join(name))?)?;
         }
         Ok(())
@@ -125,7 +125,7 @@ impl Backup<'_> {
         let secrets = named.into_iter().filter_map(|path| Some((path, self.keys.files.get(path)?)));
         let key = (config.control().cluster_key_file.as_path(), &self.keys.cluster_key);
         for (path, text) in secrets.chain([key]).filter(|(path, _)| !path.exists()) {
-            made.note(path);
+            made.record_if_missing(path);
             write_new(path, text.as_bytes())?;
         }
         Ok(())
@@ -165,7 +165,7 @@ impl Backup<'_> {
     ) -> Result<(), Failure> {
         // An empty directory may be there.
         drop(fs::remove_dir(to));
-        made.note(to);
+        made.record_if_missing(to);
         let mut log = LogCopy::create(to, range)?;
         let mut offset = 0;
         let mut buffer = vec![0; BUFFER_BYTES];

@@ -59,7 +59,7 @@ impl Mode {
                 listen: venue.listen(Endpoint::ApiPrivate).into(),
                 leader: venue.leader(Endpoint::ApiPrivate).into(),
             });
-            let order_entry = venue.own(Endpoint::OrderEntry).into();
+            let order_entry = venue.own_address(Endpoint::OrderEntry).into();
             let grant = plane.grant().clone();
             return Ok(Self::VenuePort { order_entry, port, grant, forwarding });
         }

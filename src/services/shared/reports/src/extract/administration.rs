@@ -160,7 +160,7 @@ impl Extractor {
     /// Adds an action to the audit trail, with its port and all fields of the event.
     pub(super) fn audit(&mut self, event: &Event<'_>, origin: Origin<'_>) {
         let (action, mut details) = event_details(origin.lines);
-        let note = note(event, &origin.cause.command).join(", ");
+        let note = reserved_words(event, &origin.cause.command).join(", ");
         if !note.is_empty() {
             details.insert_str(details.len() - 1, &format!("{NOTE}{note:?}"));
         }
@@ -200,7 +200,7 @@ pub(crate) fn as_released(details: &str) -> Option<String> {
 }
 
 /// The contents of the reserved bytes of an event and its command, as ASCII words.
-fn note(event: &Event<'_>, cause: &Command<'_>) -> Vec<String> {
+fn reserved_words(event: &Event<'_>, cause: &Command<'_>) -> Vec<String> {
     let set = |keys: &[(&str, u32)]| {
         keys.iter().filter(|it| it.1 != 0).map(|(key, value)| format!("{key} {value}")).collect()
     };

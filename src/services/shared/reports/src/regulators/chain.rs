@@ -57,13 +57,13 @@ impl Chains {
             return None;
         }
         let Some(Open { order: prior, leaves: left, .. }) = self.open.remove(&replaced) else {
-            self.note(replaced, format!("order {number} replaced it, but it was not open"));
+            self.record_gap(replaced, format!("order {number} replaced it, but it was not open"));
             return None;
         };
         if left != leaves && ![0, number].contains(&order.conditions.first_order) {
             let what =
                 format!("order {number} continues it with {leaves} shares, but {left} were left");
-            self.note(replaced, what);
+            self.record_gap(replaced, what);
         }
         Some(prior)
     }
@@ -76,7 +76,10 @@ impl Chains {
         [quantity, leaves]: [Quantity; 2],
     ) -> Option<(Rc<Order>, u32)> {
         let Some(open) = self.open.get_mut(&number) else {
-            self.note(number, format!("it was {action} by event {sequence}, but was not open"));
+            self.record_gap(
+                number,
+                format!("it was {action} by event {sequence}, but was not open"),
+            );
             return None;
         };
         if action == "executed" {
@@ -96,7 +99,7 @@ impl Chains {
                 "event {sequence} ({action}) leaves {leaves} shares, but {expected} follow from \
                  the events before"
             );
-            self.note(number, what);
+            self.record_gap(number, what);
         }
         if leaves == 0 {
             self.open.remove(&number);
@@ -106,7 +109,7 @@ impl Chains {
 
     /// Notes a gap. Later events of the order follow from the wrong number of shares, so only the
     /// first gap is described.
-    fn note(&mut self, order: u64, what: String) {
+    fn record_gap(&mut self, order: u64, what: String) {
         self.gaps += 1;
         self.broken.get_or_insert((order, what));
     }
@@ -126,7 +129,7 @@ impl Chains {
         let mut left: Vec<_> = left.map(|(order, open)| (order, open.leaves)).collect();
         left.sort_unstable();
         for (order, leaves) in left {
-            self.note(order, format!("{leaves} shares are left at the end of the day"));
+            self.record_gap(order, format!("{leaves} shares are left at the end of the day"));
         }
         let gaps = std::mem::take(&mut self.gaps);
         let Some((order, what)) = self.broken.take() else { return Ok(()) };

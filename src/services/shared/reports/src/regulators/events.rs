@@ -96,7 +96,7 @@ impl Lines {
         self.id("orderID", order.row.order_number)
     }
 
-    fn names(&mut self, order: &Order) -> &mut Self {
+    fn instrument_and_firm(&mut self, order: &Order) -> &mut Self {
         self.instrument(order.row.instrument).firm(order.row.firm)
     }
 
@@ -122,7 +122,7 @@ impl Lines {
         if let Some(Order { row: prior, .. }) = prior {
             self.time("priorOrderKeyDate", prior.time).id("priorOrderID", prior.order_number);
         }
-        self.names(order).port(row.port);
+        self.instrument_and_firm(order).port(row.port);
         match identifier {
             Some(identifier) => self.cell("routedOrderID", identifier),
             None => self.cell("routedOrderID", &row.client_order_id),
@@ -150,7 +150,9 @@ impl Lines {
         match row.action {
             "modified" => self.terms(time, (order, Some(order)), reason, [leaves.0, executed, 0]),
             "restated" => {
-                self.of_order(Kind::OrderRestated, time, order).names(order).side(order.row.side);
+                self.of_order(Kind::OrderRestated, time, order)
+                    .instrument_and_firm(order)
+                    .side(order.row.side);
                 self.price("price", row.price).cell("displayQty", &quantity);
                 self.cell("restatementReason", &reason).end();
             }
@@ -160,13 +162,18 @@ impl Lines {
     }
 
     fn canceled(&mut self, time: Nanos, order: &Order, [lost, leaves]: [Quantity; 2], why: Letter) {
-        self.of_order(Kind::OrderCanceled, time, order).names(order).side(order.row.side);
+        self.of_order(Kind::OrderCanceled, time, order)
+            .instrument_and_firm(order)
+            .side(order.row.side);
         self.cell("cancelQty", &lost).cell("leavesQty", &leaves).cell("cancelReason", &why).end();
     }
 
     fn filled(&mut self, order: &Order, row: &ExecutionRow) {
         self.of_order(Kind::OrderFilled, row.time, order).id("tradeID", row.match_number.0);
-        self.names(order).side(row.side).price("price", row.price).cell("quantity", &row.quantity);
+        self.instrument_and_firm(order)
+            .side(row.side)
+            .price("price", row.price)
+            .cell("quantity", &row.quantity);
         self.cell("leavesQty", &row.leaves).cell("capacity", &order.row.capacity);
         self.cell("liquidityCode", &row.liquidity).end();
     }

@@ -163,7 +163,8 @@ pub(in crate::screen) fn network(model: &Model, names: Names) -> Table {
     let short = |name: &str| label(name, names);
     let row = |name: &str| [short(name), count(span.now.get(name)), count(span.rate(name))];
     let is_loss = |name: &str| LOSSES.iter().any(|loss| name.ends_with(loss));
-    let nonzero = span.now.own().filter(|(name, value)| *value > 0 && !name.starts_with("admin."));
+    let nonzero =
+        span.now.published().filter(|(name, value)| *value > 0 && !name.starts_with("admin."));
     let losses = nonzero.map(|(name, _)| name).filter(|name| is_loss(name));
     let (rising, steady): (Vec<_>, Vec<_>) = losses.partition(|name| span.rate(name) > 0);
     for name in rising {

@@ -165,7 +165,7 @@ pub(in crate::screen) fn queues(model: &Model) -> Table {
     let mut table = Table::new("Queues", &columns).or("no counters");
     let Some(span) = &model.span else { return table };
     let now = &span.now;
-    for (name, lines) in now.own() {
+    for (name, lines) in now.published() {
         let Some(ring) = name.strip_suffix(".ring_lines") else { continue };
         let stalls = format!("{ring}.ring_full");
         let cells = [
