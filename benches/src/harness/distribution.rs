@@ -4,6 +4,7 @@
 
 use std::fs::File;
 use std::io::{self, BufWriter, Write as _};
+use std::iter::Sum;
 use std::path::Path;
 use std::time::{Duration, SystemTime};
 
@@ -72,16 +73,6 @@ impl Distribution {
         self.0.value_at_quantile(quantile)
     }
 
-    /// Whether at least one time lies beyond all but this share, in parts of 10^9.
-    pub(super) fn reaches(&self, left: u64) -> bool {
-        u128::from(self.0.len()) * u128::from(left) >= 1_000_000_000
-    }
-
-    /// The time that all but this share do not exceed, in parts of 10^9.
-    pub(super) fn at_left(&self, left: u64) -> u64 {
-        self.at(1.0 - float(left) / 1e9)
-    }
-
     /// As [`Distribution::at`]; none if nothing was counted.
     pub(crate) fn quantile_if_any(&self, quantile: f64) -> Option<u64> {
         (!self.is_empty()).then(|| self.at(quantile))
@@ -116,6 +107,16 @@ impl Default for Distribution {
     }
 }
 
+impl<'a> Sum<&'a Self> for Distribution {
+    fn sum<I: Iterator<Item = &'a Self>>(parts: I) -> Self {
+        let mut all = Self::default();
+        for part in parts {
+            all.0.add(&part.0).expect("all have the same bounds");
+        }
+        all
+    }
+}
+
 /// Between processes, it is a list of values with their counts.
 impl Serialize for Distribution {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
@@ -136,16 +137,19 @@ impl<'de> Deserialize<'de> for Distribution {
     }
 }
 
-/// Writes `BENCH.hlog` and `BENCH.svg` into `directory`, which is created if necessary.
+/// Writes `BENCH.hlog` and `BENCH.svg` into `directory`, which is created if necessary. The
+/// distributions `of_rounds` are only in the log.
 pub(crate) fn write(
     directory: &Path,
     bench: &str,
     host: &str,
     distributions: &Distributions,
+    of_rounds: &Distributions,
 ) -> Result<(), BenchError> {
     std::fs::create_dir_all(directory).map_err(BenchError::file(directory))?;
     let path = directory.join(format!("{bench}.hlog"));
-    log(&path, host, distributions).map_err(BenchError::file(&path))?;
+    let all = [&distributions[..], of_rounds].concat();
+    log(&path, host, &all).map_err(BenchError::file(&path))?;
     let path = directory.join(format!("{bench}.svg"));
     let title = format!("rialto bench {bench}: latency by percentile");
     std::fs::write(&path, plot::percentiles(distributions, &title, host))
@@ -202,7 +206,8 @@ mod tests {
             ("dpdk.order".to_owned(), Distribution::of(&[1_000, 2_000])),
             ("dpdk.echo".to_owned(), Distribution::of(&[500])),
         ];
-        write(&directory, "wire", "a host", &distributions).unwrap();
+        let of_rounds = vec![("round1.dpdk.echo".to_owned(), Distribution::of(&[500]))];
+        write(&directory, "wire", "a host", &distributions, &of_rounds).unwrap();
         let text = std::fs::read(directory.join("wire.hlog")).unwrap();
         let plot = std::fs::read_to_string(directory.join("wire.svg")).unwrap();
         let entries = IntervalLogIterator::new(&text).filter_map(Result::ok);
@@ -210,7 +215,7 @@ mod tests {
             LogEntry::Interval(interval) => interval.tag().map(|tag| tag.as_str().to_owned()),
             _ => None,
         });
-        assert_eq!(tags.collect::<Vec<_>>(), ["dpdk.order", "dpdk.echo"]);
-        assert!(plot.contains(">dpdk.order<"), "{plot}");
+        assert_eq!(tags.collect::<Vec<_>>(), ["dpdk.order", "dpdk.echo", "round1.dpdk.echo"]);
+        assert!(plot.contains("dpdk.order") && !plot.contains("round1"), "{plot}");
     }
 }

@@ -45,7 +45,8 @@ impl Figure {
         Self::of(better, [value])
     }
 
-    fn of(better: Better, rounds: impl IntoIterator<Item = f64>) -> Self {
+    /// A figure that was measured in these rounds.
+    pub(crate) fn of(better: Better, rounds: impl IntoIterator<Item = f64>) -> Self {
         let mut sorted: Vec<_> = rounds.into_iter().collect();
         sorted.sort_by(f64::total_cmp);
         let last = sorted.len().saturating_sub(1);

@@ -16,19 +16,21 @@ use super::host::Host;
 use crate::error::BenchError;
 
 /// The result of a bench.
-#[derive(Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) struct Outcome {
     /// For programs.
     pub(crate) json: Value,
     /// For people, without a description of the machine.
     pub(crate) text: String,
     /// The machine, in a line.
-    host: String,
+    pub(crate) host: String,
     /// More about the machine, as lines.
     pub(crate) about: String,
     /// A warning if other work disturbed the bench.
     pub(crate) warning: Option<String>,
     pub(crate) distributions: Distributions,
+    /// The distributions of each single round, if the bench has several.
+    pub(crate) of_rounds: Distributions,
 }
 
 /// A figure in the JSON result of another program.
@@ -49,7 +51,15 @@ impl Outcome {
         json["figures"] = json!(figures);
         let warning = host.warning().map(str::to_owned);
         let about = host.lines().join("\n") + "\n";
-        Self { json, text, host: host.line(), about, warning, distributions: Vec::new() }
+        Self {
+            json,
+            text,
+            host: host.line(),
+            about,
+            warning,
+            distributions: Vec::new(),
+            of_rounds: Vec::new(),
+        }
     }
 
     /// The result that another program has measured. Its text lists the figures.
@@ -76,9 +86,9 @@ impl Outcome {
                 self.json["figures"][format!("{name}.{key}")] = figure;
             }
         }
-        for (key, times) in other.distributions {
-            self.distributions.push((format!("{name}.{key}"), times));
-        }
+        let prefixed = |(key, times)| (format!("{name}.{key}"), times);
+        self.distributions.extend(other.distributions.into_iter().map(prefixed));
+        self.of_rounds.extend(other.of_rounds.into_iter().map(prefixed));
         self.json[name] = other.json;
         self.text = format!("{}\n{}", self.text, other.text);
         self.warning = self.warning.take().or(other.warning);
@@ -103,7 +113,8 @@ impl Outcome {
     ) -> Result<(), BenchError> {
         match &options.histograms {
             Some(directory) if !self.distributions.is_empty() => {
-                distribution::write(directory, bench, &self.host, &self.distributions)
+                let Self { host, distributions, of_rounds, .. } = self;
+                distribution::write(directory, bench, host, distributions, of_rounds)
             }
             _ => Ok(()),
         }

@@ -1,240 +1,262 @@
-//! Plots as SVG files: the percentiles of distributions, and the memory of programs. A plot names
-//! the machine. All coordinates are integers.
+//! Plots as SVG files. A plot names the machine. It has no background, and its colors are legible
+//! on a light and on a dark page.
+#![expect(clippy::float_arithmetic, reason = "coordinates")]
 
-use std::fmt::Write as _;
+use std::error::Error;
+use std::ops::Range;
 
-use super::distribution::Distributions;
+use plotters::coord::Shift;
+use plotters::element::DashedPathElement;
+use plotters::prelude::*;
+use rialto_console::format::count;
 
-const WIDTH: u64 = 720;
-const HEIGHT: u64 = 420;
-const LEFT: u64 = 80;
-const TOP: u64 = 60;
-const BOTTOM: u64 = HEIGHT - 60;
-const RIGHT: u64 = WIDTH - 30;
-const STEPS_PER_OCTAVE: u64 = 1_000;
+use super::distribution::{Distribution, Distributions};
+use super::figures::{Figure, float};
 
-/// Colors that people with any color vision can tell apart, by Okabe and Ito.
-const COLORS: [&str; 7] =
-    ["#0072b2", "#d55e00", "#009e73", "#cc79a7", "#e69f00", "#56b4e9", "#000000"];
-/// Steps of the percentile plot in each power of ten of the remaining share.
-const STEPS_PER_DECADE: u64 = 20;
-const DECADES: u64 = 5;
-const PERCENTS: [&str; 6] = ["0 %", "90 %", "99 %", "99.9 %", "99.99 %", "99.999 %"];
+/// Colors that people with any color vision can tell apart, after Okabe and Ito.
+pub(crate) const COLORS: [RGBColor; 7] = [
+    RGBColor(0x1f, 0x8a, 0xd6),
+    RGBColor(0xd5, 0x5e, 0x00),
+    RGBColor(0x00, 0x9e, 0x73),
+    RGBColor(0xcc, 0x79, 0xa7),
+    RGBColor(0xe6, 0x9f, 0x00),
+    RGBColor(0x56, 0xb4, 0xe9),
+    INK,
+];
+/// The color of text and axes.
+const INK: RGBColor = RGBColor(0x76, 0x7d, 0x86);
+const PIXELS: (u32, u32) = (860, 420);
+/// A curve with at most this many points shows each of them.
+const MARKS_MAX: usize = 20;
+/// The percentile plot ends at this many nines: 99.999 %.
+const NINES_MAX: u32 = 5;
+const STEPS_PER_NINE: u32 = 20;
 
-/// A plot that is being drawn.
-struct Drawing {
-    text: String,
-    /// The time at which its axis begins, a power of 2.
-    least: u64,
-    /// The height of the time axis, in thousandths of an octave.
-    octaves: u64,
+/// Panels side by side, with the same axes. The vertical axis is logarithmic.
+pub(crate) struct Plot<'a> {
+    pub(crate) title: &'a str,
+    pub(crate) host: &'a str,
+    pub(crate) x_name: &'a str,
+    /// The horizontal axis reaches from 0 to this value.
+    pub(crate) x_max: f64,
+    pub(crate) x_label: fn(f64) -> String,
+    pub(crate) y_label: fn(f64) -> String,
+    /// The first one has the legend.
+    pub(crate) panels: Vec<Panel>,
 }
 
-impl Drawing {
-    /// Draws the frame, the titles and the time axis, which reaches from `least` to `longest`
-    /// nanoseconds.
-    fn begin(title: &str, host: &str, least: u64, longest: u64) -> Self {
-        Self::with_labels(title, host, least, longest, label)
-    }
+pub(crate) struct Panel {
+    pub(crate) caption: &'static str,
+    pub(crate) curves: Vec<Curve>,
+}
 
-    /// As [`Drawing::begin`], for another unit.
-    fn with_labels(
-        title: &str,
-        host: &str,
-        least: u64,
-        longest: u64,
-        label: fn(u64) -> String,
-    ) -> Self {
-        let text = format!(
-            "<svg xmlns=\"http://www.w3.org/2000/svg\" width=\"{WIDTH}\" height=\"{HEIGHT}\" \
-             font-family=\"sans-serif\" font-size=\"12\">\n\
-             <rect width=\"{WIDTH}\" height=\"{HEIGHT}\" fill=\"white\"/>\n\
-             <text x=\"{LEFT}\" y=\"24\" font-size=\"15\">{}</text>\n\
-             <text x=\"{LEFT}\" y=\"42\" fill=\"gray\">{}</text>\n",
-            escaped(title),
-            escaped(host)
-        );
-        let octaves = octave(longest, least).max(STEPS_PER_OCTAVE);
-        let mut drawing = Self { text, least, octaves };
-        for step in 0..=drawing.octaves / STEPS_PER_OCTAVE {
-            let nanos = least << step;
-            let at = drawing.y(nanos);
-            let label = label(nanos);
-            drawing.line(format_args!(
-                "<path d=\"M{LEFT} {at}H{RIGHT}\" stroke=\"#ddd\"/>\
-                 <text x=\"{}\" y=\"{}\" text-anchor=\"end\">{label}</text>",
-                LEFT - 6,
-                at + 4
-            ));
+pub(crate) struct Curve {
+    pub(crate) name: String,
+    pub(crate) color: RGBColor,
+    /// A floor is dashed.
+    pub(crate) is_floor: bool,
+    pub(crate) points: Vec<(f64, f64)>,
+}
+
+impl<'a> Plot<'a> {
+    /// A plot of times by percentile, for curves from [`percentile_points`].
+    pub(crate) fn by_percentile(title: &'a str, host: &'a str, curves: Vec<Curve>) -> Self {
+        Self {
+            title,
+            host,
+            x_name: "percentile",
+            x_max: NINES_MAX.into(),
+            x_label: |nines| format!("{} %", short(100.0 - 100.0 / 10_f64.powf(nines))),
+            y_label: time_label,
+            panels: vec![Panel { caption: "", curves }],
         }
-        drawing
     }
 
-    fn line(&mut self, command: std::fmt::Arguments<'_>) {
-        let _infallible = writeln!(self.text, "{command}");
+    pub(crate) fn svg(&self) -> String {
+        let mut text = String::new();
+        self.draw(&mut text).expect("drawing into a string cannot fail");
+        text
     }
 
-    fn y(&self, nanos: u64) -> u64 {
-        BOTTOM - (BOTTOM - TOP) * octave(nanos, self.least).min(self.octaves) / self.octaves
+    fn draw(&self, text: &mut String) -> Result<(), Box<dyn Error>> {
+        let page = SVGBackend::with_string(text, PIXELS).into_drawing_area();
+        let below_title = page.margin(6, 6, 0, 0).titled(self.title, font(22))?;
+        let below_host = below_title.titled(self.host, font(14))?;
+        let areas = below_host.split_evenly((1, self.panels.len()));
+        for (place, (area, panel)) in areas.iter().zip(&self.panels).enumerate() {
+            self.draw_panel(area, panel, place == 0)?;
+        }
+        Ok(page.present()?)
     }
 
-    /// Marks a place on the other axis.
-    fn mark(&mut self, at: u64, label: &str) {
-        self.line(format_args!(
-            "<path d=\"M{at} {BOTTOM}v5\" stroke=\"black\"/>\
-             <text x=\"{at}\" y=\"{}\" text-anchor=\"middle\">{label}</text>",
-            BOTTOM + 20
-        ));
+    fn draw_panel(
+        &self,
+        area: &DrawingArea<SVGBackend<'_>, Shift>,
+        panel: &Panel,
+        has_legend: bool,
+    ) -> Result<(), Box<dyn Error>> {
+        let mut chart = ChartBuilder::on(area)
+            .caption(panel.caption, font(18))
+            .margin_right(36)
+            .x_label_area_size(44)
+            .y_label_area_size(76)
+            .build_cartesian_2d(0.0..self.x_max, self.y_range().log_scale())?;
+        chart
+            .configure_mesh()
+            .axis_style(INK)
+            .bold_line_style(INK.mix(0.25))
+            .max_light_lines(0)
+            .label_style(font(16))
+            .x_desc(self.x_name)
+            .x_labels(6)
+            .x_label_formatter(&|x| (self.x_label)(*x))
+            .y_label_formatter(&|y| (self.y_label)(*y))
+            .draw()?;
+        for Curve { name, color, is_floor, points } in &panel.curves {
+            let points = points.iter().map(|&(x, y)| (x, y.max(1.0)));
+            if points.len() <= MARKS_MAX {
+                chart.draw_series(points.clone().map(|at| Circle::new(at, 3, color.filled())))?;
+            }
+            let style = color.stroke_width(2);
+            let series = if *is_floor {
+                chart.draw_series(DashedLineSeries::new(points, 6, 4, style))?
+            } else {
+                chart.draw_series(LineSeries::new(points, style))?
+            };
+            let gap = if *is_floor { 4 } else { 0 };
+            let sample = move |(x, y)| DashedPathElement::new([(x, y), (x + 26, y)], 6, gap, style);
+            series.label(name).legend(sample);
+        }
+        if has_legend {
+            chart
+                .configure_series_labels()
+                .position(SeriesLabelPosition::UpperLeft)
+                .legend_area_size(34)
+                .label_font(font(16))
+                .draw()?;
+        }
+        Ok(())
     }
 
-    /// Draws a line through points of the other axis and of times, and its name.
-    fn series(&mut self, name: &str, color: &str, label: (u64, u64), points: &[(u64, u64)]) {
-        let points = points.iter().map(|&(x, nanos)| format!("{x},{}", self.y(nanos)));
-        let path = points.collect::<Vec<_>>().join(" ");
-        let (x, y) = label;
-        self.line(format_args!(
-            "<polyline points=\"{path}\" fill=\"none\" stroke=\"{color}\" stroke-width=\"2\"/>\
-             <text x=\"{x}\" y=\"{y}\" fill=\"{color}\">{}</text>",
-            escaped(name)
-        ));
+    /// Whole powers of ten around all points, and one more at the top for the legend.
+    fn y_range(&self) -> Range<f64> {
+        let curves = self.panels.iter().flat_map(|panel| &panel.curves);
+        let powers = curves.flat_map(|curve| &curve.points).map(|(_, y)| y.max(1.0).log10());
+        let lowest = powers.clone().reduce(f64::min).unwrap_or(0.0);
+        let highest = powers.reduce(f64::max).unwrap_or(0.0);
+        10_f64.powf(lowest.floor())..10_f64.powf(highest.round() + 1.0)
     }
+}
 
-    fn end(mut self, axis: &str) -> String {
-        self.line(format_args!(
-            "<text x=\"{}\" y=\"{}\" text-anchor=\"middle\">{axis}</text>",
-            u64::midpoint(LEFT, RIGHT),
-            HEIGHT - 14
-        ));
-        self.text + "</svg>\n"
-    }
+/// The median over `rounds` of the time of each percentile. The horizontal axis counts nines, so it
+/// has as much space for the first 90 % as for the next 9 %. The curve ends where a round has too
+/// few times to know more.
+pub(crate) fn percentile_points(rounds: &[&Distribution]) -> Vec<(f64, f64)> {
+    let count = rounds.iter().map(|times| times.len()).min().unwrap_or(0);
+    let steps = (0..=NINES_MAX * STEPS_PER_NINE).map(f64::from);
+    let nines = steps.map(|step| step / f64::from(STEPS_PER_NINE));
+    let known = nines.take_while(|nines| 10_f64.powf(*nines).round() <= float(count));
+    known.map(|nines| (nines, median_at(rounds, 1.0 - 10_f64.powf(-nines)))).collect()
+}
+
+/// The median over `rounds` of the time at a quantile.
+pub(crate) fn median_at(rounds: &[&Distribution], quantile: f64) -> f64 {
+    Figure::lower(rounds.iter().map(|times| float(times.at(quantile)))).value
+}
+
+/// Plots the percentiles of each distribution that has times.
+pub(crate) fn percentiles(distributions: &Distributions, title: &str, host: &str) -> String {
+    let filled = distributions.iter().filter(|(_, times)| !times.is_empty());
+    let curves = filled.zip(COLORS.into_iter().cycle()).map(|((name, times), color)| Curve {
+        name: name.clone(),
+        color,
+        is_floor: false,
+        points: percentile_points(&[times]),
+    });
+    Plot::by_percentile(title, host, curves.collect()).svg()
 }
 
 /// Plots the memory of programs in KiB, with a value for each hundredth of a day.
 pub(crate) fn memory(programs: &[(&str, &[u64])], title: &str, host: &str) -> String {
-    let most = programs.iter().flat_map(|(_, kib)| kib.iter().copied()).max().unwrap_or(0);
-    let label = |kib| format!("{} MiB", kib >> 10);
-    let mut drawing = Drawing::with_labels(title, host, 1_024, most.next_power_of_two(), label);
-    let x = |percent: u64| LEFT + (RIGHT - LEFT) * percent / 100;
-    for percent in (0..=100).step_by(10) {
-        drawing.mark(x(percent), &format!("{percent} %"));
-    }
-    for (place, ((name, kib), color)) in (0..).zip(programs.iter().zip(COLORS.into_iter().cycle()))
-    {
-        let points: Vec<_> = (0..).map(x).zip(kib.iter().copied()).collect();
-        let label = (x(2 + 11 * place), drawing.y(kib.last().copied().unwrap_or(0)) - 4);
-        drawing.series(name, color, label, &points);
-    }
-    drawing.end("share of the day's orders")
+    let curves = programs.iter().zip(COLORS.into_iter().cycle()).map(|((name, kib), color)| {
+        let points = (0..).zip(*kib).map(|(percent, kib)| (float(percent), float(kib >> 10)));
+        Curve { name: (*name).to_owned(), color, is_floor: false, points: points.collect() }
+    });
+    let plot = Plot {
+        title,
+        host,
+        x_name: "share of the day's orders",
+        x_max: 100.0,
+        x_label: |percent| format!("{percent:.0} %"),
+        y_label: |mib| format!("{} MiB", count_label(mib)),
+        panels: vec![Panel { caption: "", curves: curves.collect() }],
+    };
+    plot.svg()
 }
 
-/// Plots the time of each percentile. The axis has as much space for the last 10 % as for the 9 %
-/// before the last 1 %, and so on.
-pub(crate) fn percentiles(distributions: &Distributions, title: &str, host: &str) -> String {
-    let filled = || distributions.iter().filter(|(_, distribution)| !distribution.is_empty());
-    let least = filled().map(|(_, distribution)| distribution.at(0.0)).min().unwrap_or(0);
-    let longest = filled().map(|(_, distribution)| distribution.max()).max().unwrap_or(0);
-    let mut drawing = Drawing::begin(title, host, 1 << least.max(1).ilog2(), longest);
-    let steps = DECADES * STEPS_PER_DECADE;
-    let x = |step: u64| LEFT + (RIGHT - LEFT) * step / steps;
-    for (decade, percent) in (0..).zip(PERCENTS) {
-        drawing.mark(x(decade * STEPS_PER_DECADE), percent);
-    }
-    let colors = COLORS.into_iter().cycle();
-    for (place, ((name, distribution), color)) in (0..).zip(filled().zip(colors)) {
-        // Beyond the last measured value, a line would only pretend to know more.
-        let known = (0..=steps).take_while(|&step| step == 0 || distribution.reaches(left(step)));
-        let points: Vec<_> =
-            known.map(|step| (x(step), distribution.at_left(left(step)))).collect();
-        drawing.series(name, color, (LEFT + 10, TOP + 14 + 15 * place), &points);
-    }
-    drawing.end("share of all times that were not longer")
+fn font(size: u32) -> TextStyle<'static> {
+    ("sans-serif", size).into_font().color(&INK)
 }
 
-/// The share of times beyond a step of the percentile plot, in parts of 10^9.
-fn left(step: u64) -> u64 {
-    /// 10^(-n/20) for n from 0 to 19, in parts of 10^9.
-    const FRACTIONS: [u64; 20] = [
-        1_000_000_000,
-        891_250_938,
-        794_328_235,
-        707_945_784,
-        630_957_344,
-        562_341_325,
-        501_187_234,
-        446_683_592,
-        398_107_171,
-        354_813_389,
-        316_227_766,
-        281_838_293,
-        251_188_643,
-        223_872_114,
-        199_526_231,
-        177_827_941,
-        158_489_319,
-        141_253_754,
-        125_892_541,
-        112_201_845,
-    ];
-    let fraction = FRACTIONS[usize::try_from(step % STEPS_PER_DECADE).expect("below 20")];
-    (0..step / STEPS_PER_DECADE).fold(fraction, |left, _| left / 10)
+pub(crate) fn time_label(nanos: f64) -> String {
+    let units = [(1e9, "s"), (1e6, "ms"), (1e3, "us")];
+    let (size, unit) =
+        units.into_iter().find(|(size, _)| nanos.round() >= *size).unwrap_or((1.0, "ns"));
+    format!("{} {unit}", short(nanos / size))
 }
 
-/// The height of a time on the axis, in thousandths of an octave above `least`.
-fn octave(nanos: u64, least: u64) -> u64 {
-    let nanos = nanos.max(least);
-    let whole = u64::from((nanos / least).ilog2());
-    let base = least << whole;
-    whole * STEPS_PER_OCTAVE + (nanos - base) * STEPS_PER_OCTAVE / base
+#[expect(clippy::cast_possible_truncation, clippy::cast_sign_loss, reason = "a count on an axis")]
+pub(crate) fn count_label(number: f64) -> String {
+    count(number.round() as u64)
 }
 
-/// The label of a power of 2.
-fn label(nanos: u64) -> String {
-    match nanos {
-        0..1_024 => format!("{nanos} ns"),
-        1_024..1_048_576 => format!("{} us", nanos >> 10),
-        _ => format!("{} ms", nanos >> 20),
-    }
-}
-
-fn escaped(text: &str) -> String {
-    text.replace('&', "&amp;").replace('<', "&lt;").replace('>', "&gt;")
+/// Rounds away the error that a power leaves in a round number.
+fn short(number: f64) -> f64 {
+    (number * 1e4).round() / 1e4
 }
 
 #[cfg(test)]
 mod tests {
-    use super::super::distribution::Distribution;
     use super::*;
+
+    /// The texts of a plot.
+    fn labels(svg: &str) -> Vec<&str> {
+        let texts = svg.split("</text>").filter_map(|part| part.rsplit_once('>'));
+        texts.map(|(_, text)| text.trim()).collect()
+    }
 
     #[test]
     fn a_plot_has_a_line_for_each_program_and_names_the_machine() {
         let text = memory(&[("node", &[1_024, 4_096]), ("api", &[2_048])], "a & b", "a <host>");
         assert!(text.starts_with("<svg ") && text.ends_with("</svg>\n"));
-        assert!(text.contains("a &amp; b") && text.contains("a &lt;host&gt;"));
-        for label in [">50 %<", ">node<", ">api<", ">4 MiB<"] {
-            assert!(text.contains(label), "{label}");
+        for label in ["a &amp; b", "a &lt;host&gt;", "40 %", "node", "api", "10 MiB"] {
+            assert!(labels(&text).contains(&label), "{label} in {:?}", labels(&text));
         }
-        assert_eq!(text.matches("<polyline points=\"").count(), 2);
     }
 
     #[test]
-    fn a_doubled_time_is_an_octave_higher() {
-        assert_eq!([0, 1_024, 2_048, 1_536].map(|time| octave(time, 1_024)), [0, 0, 1_000, 500]);
-        let height = |step: u64| octave(step * 5_000, 64);
-        assert!((1..1_000).all(|step| height(step) >= height(step - 1)));
-        assert_eq!([64, 4_096, 2 << 20].map(label), ["64 ns", "4 us", "2 ms"]);
-    }
-
-    #[test]
-    fn percentiles_are_drawn_as_far_as_they_were_measured() {
+    fn the_axes_of_percentiles_have_round_labels() {
         let times: Vec<_> = (1..=1_000).map(|step| step * 1_000).collect();
         let distributions = vec![
             ("wire".to_owned(), Distribution::of(&times)),
             ("nothing".to_owned(), Distribution::default()),
         ];
         let text = percentiles(&distributions, "latency", "a host");
-        assert!(text.contains(">wire<") && !text.contains(">nothing<"), "{text}");
-        let points = text.split("points=\"").nth(1).unwrap().split('"').next().unwrap();
-        // A thousand values know the 99.9th percentile: three decades.
-        assert_eq!(points.split(' ').count(), 3 * 20 + 1, "{points}");
+        let labels = labels(&text);
+        for label in ["wire", "0 %", "90 %", "99.9 %", "99.999 %", "1 us", "100 us", "1 ms"] {
+            assert!(labels.contains(&label), "{label} in {labels:?}");
+        }
+        assert!(!labels.contains(&"nothing"), "{labels:?}");
+    }
+
+    #[test]
+    fn percentiles_are_the_medians_of_the_rounds_as_far_as_all_were_measured() {
+        let fast = Distribution::of(&[100; 1_000]);
+        let middle = Distribution::of(&vec![200; 10_000]);
+        let slow = Distribution::of(&vec![900; 10_000]);
+        let points = percentile_points(&[&slow, &fast, &middle]);
+        // A thousand times know the 99.9th percentile: three nines.
+        assert_eq!(points.len(), 3 * 20 + 1);
+        assert_eq!([points[0], points[60]], [(0.0, 200.0), (3.0, 200.0)]);
     }
 }

@@ -40,7 +40,7 @@ pub(super) struct VenueOptions {
     #[arg(long, value_name = "N", default_value_t = 10_000)]
     #[arg(value_parser = clap::value_parser!(u32).range(6_000..=100_000))]
     pub(super) open_orders: u32,
-    /// When the venue confirms an order [default: disk; for `headline`, disk and then memory].
+    /// When the venue confirms an order [default: disk; for `headline`, both].
     #[arg(long, value_enum)]
     pub(super) durability: Option<Durability>,
     /// A directory on the disk for the venue's files.

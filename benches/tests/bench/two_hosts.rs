@@ -27,7 +27,8 @@ fn in_lab(script: &str, arguments: &str) -> Output {
     let files = tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR")).unwrap();
     lab.env("TMPDIR", files.path());
     lab.args(["sh", "-c", &format!("mount -t tmpfs none /dev/shm && {script}")]);
-    lab.args([BENCH, "headline", "--rates=1000", "--seconds=1", "--durability=memory"]);
+    lab.args([BENCH, "headline", "--rounds=1", "--rates=1000", "--seconds=1"]);
+    lab.arg("--durability=memory");
     lab.args(arguments.split(' '));
     lab.arg("--remote").arg(format!("ip netns exec brokers {}", rialto.display()));
     lab.output().unwrap()

@@ -104,7 +104,7 @@ mod long {
     fn the_headline_has_each_rate_with_its_floor_and_its_conditions() {
         let disk = tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR")).unwrap();
         let arguments = ["--rates=1000", "--seconds=1", "--disk", disk.path().to_str().unwrap()];
-        let (result, _) = figures("headline", &arguments);
+        let (result, _) = figures("headline", &[&arguments[..], &["--rounds=1"]].concat());
         assert_headline(&result, "disk", 32);
         assert_headline(&result["memory"], "memory", 32);
         for floor in ["bare_write", "bare_write_shared"] {
@@ -119,9 +119,29 @@ mod long {
 
     #[test]
     #[cfg(feature = "dpdk")]
+    fn the_headline_keeps_each_round_and_draws_its_plots() {
+        let directory = tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR")).unwrap();
+        let path = directory.path().to_str().unwrap();
+        let load = ["--rounds=2", "--rates=1000,2000", "--seconds=1", "--durability=memory"];
+        let files = ["--disk", path, "--plots", path, "--histograms", path];
+        let (result, _) = figures("headline", &[&load[..], &files].concat());
+        let read = |name| std::fs::read_to_string(directory.path().join(name)).unwrap();
+        let rounds = result["rounds"].as_array().unwrap();
+        assert_eq!(result["all_rounds"]["1000.order.p50_ns"]["rounds"], rounds.len());
+        assert!(result["figures"]["2000.echo.p999_ns"]["rounds"].as_u64() >= Some(2), "{result}");
+        for (number, round) in (1..).zip(rounds) {
+            assert_headline(round, "memory", 32);
+            assert!(read("headline.hlog").contains(&format!("\nTag=round{number}.2000.order,")));
+        }
+        assert!(read("latency-by-rate.svg").contains("its floor: an echo"));
+        assert!(read("latency-by-percentile.svg").contains("at 1,000 orders a second"));
+    }
+
+    #[test]
+    #[cfg(feature = "dpdk")]
     fn the_headline_is_measured_with_more_sessions_than_a_node_takes_by_default() {
         let load = ["--rates=1000", "--seconds=1", "--sessions=1100", "--durability=memory"];
-        let disk = ["--disk", env!("CARGO_TARGET_TMPDIR")];
+        let disk = ["--rounds=1", "--disk", env!("CARGO_TARGET_TMPDIR")];
         let (result, _) = figures("headline", &[&load[..], &disk].concat());
         assert_headline(&result, "memory", 1_100);
     }
@@ -159,7 +179,7 @@ mod long {
     fn the_headline_of_a_cluster_is_the_leaders_own_time_and_no_round_trip() {
         let transports = ["udp", "multicast", "aeron"];
         for transport in transports.iter().filter(|it| cfg!(feature = "aeron") || **it != "aeron") {
-            let setup = ["--transport", transport, "--seconds=2"];
+            let setup = ["--transport", transport, "--rounds=1", "--seconds=2"];
             let (result, _) = figures(
                 "headline",
                 &[&setup[..], &["--disk", env!("CARGO_TARGET_TMPDIR")]].concat(),

@@ -4,7 +4,7 @@
 //! linked by DPDK's `net_memif` (shared memory), so the figures include no kernel, network card or
 //! cable; or the generator is on a `remote` host, and they include all of these. `lone` measures
 //! the round trips of a single node, and `leader` the time that an order spends inside the leader
-//! of a cluster. Each runs with the default durability, and then with "memory".
+//! of a cluster. Each runs in `rounds`, with the default durability and with "memory".
 
 mod bare_write;
 mod card;
@@ -14,15 +14,15 @@ mod leader;
 mod limit;
 mod lone;
 mod pass;
+mod plots;
 mod remote;
+mod rounds;
 mod table;
 
-use std::env;
-use std::path::Path;
-use std::process::Stdio;
+use std::fs;
+use std::path::{Path, PathBuf};
 
 use rialto::agent::pin;
-use rialto_console::eprintln;
 use rialto_harness::VenuePlan;
 use rialto_lab::cores::SpinningCores;
 use serde_json::json;
@@ -38,7 +38,6 @@ use crate::error::BenchError;
 use crate::harness::durability::Durability;
 use crate::harness::host::Host;
 use crate::harness::outcome::Outcome;
-use crate::harness::programs::this;
 use crate::harness::{Common, scratch};
 
 /// The IP address of the node's DPDK port, with its prefix length.
@@ -60,9 +59,12 @@ const CLUSTER_BYTES: u64 = 2 << 30;
 
 /// Arguments of `rialto bench headline`.
 #[derive(Clone, Debug, clap::Args)]
+// A round gets the user's arguments, and then its own durability and file.
+#[command(args_override_self = true)]
 #[command(after_help = "Examples:\n  \
     rialto bench headline\n  \
-    rialto bench headline --rates 1000 --sessions 1000 --durability memory\n  \
+    rialto bench headline --rates 1000,10000,43000,100000,215000 --plots .\n  \
+    rialto bench headline --rounds 1 --rates 1000 --sessions 1000 --durability memory\n  \
     rialto bench headline --transport aeron\n  \
     rialto bench headline --remote 'ssh broker rialto' --address 10.9.0.1 \
     --remote-address 10.9.0.2 --card 0000:03:00.0")]
@@ -75,6 +77,16 @@ pub(crate) struct Args {
     #[arg(long, value_name = "N", default_value_t = 10)]
     #[arg(value_parser = clap::value_parser!(u64).range(1..=3_600))]
     seconds: u64,
+    /// The number of undisturbed rounds whose medians are the result.
+    #[arg(long, value_name = "N", default_value_t = 5)]
+    #[arg(value_parser = clap::value_parser!(u8).range(1..=100))]
+    rounds: u8,
+    /// Write plots of the latency by rate and by percentile into this directory.
+    #[arg(long, value_name = "DIR", conflicts_with = "transport")]
+    plots: Option<PathBuf>,
+    /// Set for the process of a round.
+    #[arg(long, hide = true)]
+    is_round: bool,
     /// The number of OUCH sessions that share the load.
     #[arg(long, value_name = "N", default_value_t = 32)]
     #[arg(value_parser = clap::value_parser!(u32).range(8..=4_000))]
@@ -101,12 +113,32 @@ struct Headline<'a> {
     cores: &'a SpinningCores,
 }
 
+/// Returns the result of the first durability, with that of the second under its name.
 pub(crate) fn run(args: &Args) -> Result<Outcome, BenchError> {
     let seconds = args.options.at_most(args.seconds, 2);
     check_disk(&args.venue.disk, log_bytes(args, seconds))?;
-    let Some(durability) = args.venue.durability else {
-        return run_with_each_durability(&args.venue.disk);
-    };
+    if args.is_round {
+        return run_round(args, seconds);
+    }
+    if let Some(directory) = &args.plots {
+        fs::create_dir_all(directory).map_err(BenchError::file(directory))?;
+    }
+    let both = vec![Durability::Disk, Durability::Memory];
+    let durabilities = args.venue.durability.map_or(both, |chosen| vec![chosen]);
+    let wanted = args.options.at_most(args.rounds, 1).into();
+    let folder = scratch(&args.venue.disk, "headline")?;
+    let all = rounds::measure(&durabilities, wanted, folder.path())?;
+    if let Some(directory) = &args.plots {
+        plots::write(directory, &all, &args.rates)?;
+    }
+    let mut outcome = all[0].outcome();
+    for rounds in &all[1..] {
+        outcome.append(&rounds.durability.to_string(), rounds.outcome());
+    }
+    Ok(outcome)
+}
+
+fn run_round(args: &Args, seconds: u64) -> Result<Outcome, BenchError> {
     // Before a cluster serves, it connects to its service address through the kernel. That
     // connection must not reach a host of this machine's networks.
     if args.transport.is_some() && args.options.inside.is_none() {
@@ -114,7 +146,7 @@ pub(crate) fn run(args: &Args) -> Result<Outcome, BenchError> {
     }
     let folder = scratch(&args.venue.disk, "venue")?;
     let mut outcome = measure(args, seconds, folder.path()).map_err(failed)?;
-    outcome.json["host"]["durability"] = json!(durability);
+    outcome.json["host"]["durability"] = json!(args.venue.durability());
     Ok(outcome)
 }
 
@@ -148,26 +180,6 @@ fn measure(args: &Args, seconds: u64, folder: &Path) -> Result<Outcome, Failure>
         (None, Some(link)) => lone::run_remote(bench, &link, &host),
         (None, None) => lone::run(bench, &host),
     }
-}
-
-/// Runs this program again for each durability, because a process can open a DPDK port only once.
-/// Returns the result of "disk", with that of "memory" under the key `memory`.
-fn run_with_each_durability(disk: &Path) -> Result<Outcome, BenchError> {
-    let folder = scratch(disk, "headline")?;
-    let run = |durability: Durability| {
-        eprintln!("bench: durability {durability}");
-        let file = folder.path().join(durability.to_string());
-        let mut command = this()?;
-        command.args(env::args_os().skip(1)).arg(format!("--durability={durability}"));
-        command.arg("--outcome").arg(&file).stdin(Stdio::null());
-        if !command.status().map_err(BenchError::file("headline"))?.success() {
-            return Err(BenchError::Failed(format!("headline --durability {durability}")));
-        }
-        Outcome::read(&file)
-    };
-    let mut outcome = run(Durability::Disk)?;
-    outcome.append("memory", run(Durability::Memory)?);
-    Ok(outcome)
 }
 
 /// Moves the calling thread to the core of the load generator.

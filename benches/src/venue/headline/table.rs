@@ -38,8 +38,9 @@ impl Report {
             if times.is_empty() {
                 continue;
             }
-            for (percentile, share) in &PERCENTILES[..2] {
+            for (percentile, share) in &PERCENTILES[..3] {
                 let figure = Figure::once(Better::Lower, float(times.at(*share)));
+                let percentile = percentile.replace('.', "");
                 self.figures.insert(format!("{name}.{key}.{percentile}_ns"), figure);
             }
             self.times.push((format!("{name}.{key}"), times));
