@@ -127,7 +127,7 @@ impl Rounds {
         &self.measured[0].outcome.host
     }
 
-    /// The medians, after the text of the first round that counts. A single round is its own result.
+    /// The medians, after the text of the first round that counts. A single round stays as it is.
     pub(super) fn outcome(&self) -> Outcome {
         let mut outcome = self.counted().next().expect("a round was measured").outcome.clone();
         if self.wanted == 1 {
