@@ -99,6 +99,15 @@ mod long {
     }
 
     #[test]
+    fn a_run_with_bare_writes_leaves_no_hot_segments() {
+        let _alone = alone();
+        let then_list = r#""$0" "$@" >/dev/null && ls /dev/shm"#;
+        let output = in_lab(then_list, &format!("{KERNEL} --durability=disk"));
+        assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
+        assert_eq!(String::from_utf8_lossy(&output.stdout), "");
+    }
+
+    #[test]
     fn the_brokers_have_a_dpdk_port_too() {
         let brokers = "--remote-address 10.9.0.3 --remote-card net_af_packet0,iface=lab0";
         let (report, _) = report(&format!("{CARD} {brokers}"));

@@ -2,7 +2,6 @@
 //! with floors: an echo, and writes to the disk without an exchange.
 
 use std::fmt::Write as _;
-use std::fs;
 use std::path::Path;
 
 use rialto::types::Nanos;
@@ -10,6 +9,7 @@ use rialto_console::eprintln;
 use rialto_console::format::count;
 use rialto_harness::Venue;
 use rialto_lab::cores::SpinningCores;
+use rialto_runtime::sys::log_memory::remove_with_hot_segments;
 use rialto_runtime::sys::scheduling::prefer_short_slices;
 use rialto_traders::generator::{Pace, Port};
 use serde_json::json;
@@ -201,7 +201,7 @@ fn add_bare_writes(
 ) -> Result<(), Failure> {
     // Otherwise the disk would still be busy with the search's logs.
     for log in ["commands", "events"] {
-        fs::remove_dir_all(logs.join(log))?;
+        remove_with_hot_segments(&logs.join(log))?;
     }
     let mut writes = BareWrites::prepare(logs, cores)?;
     for rate in rates {
