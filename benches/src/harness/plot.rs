@@ -53,9 +53,16 @@ pub(crate) struct Panel {
 pub(crate) struct Curve {
     pub(crate) name: String,
     pub(crate) color: RGBColor,
-    /// A floor is dashed.
-    pub(crate) is_floor: bool,
+    pub(crate) is_dashed: bool,
     pub(crate) points: Vec<(f64, f64)>,
+}
+
+impl Curve {
+    /// The curve at `place` in its plot. When the colors are used up, dashed lines repeat them.
+    fn numbered(place: usize, name: &str, points: Vec<(f64, f64)>) -> Self {
+        let color = COLORS[place % COLORS.len()];
+        Self { name: name.to_owned(), color, is_dashed: place >= COLORS.len(), points }
+    }
 }
 
 impl<'a> Plot<'a> {
@@ -112,18 +119,18 @@ impl<'a> Plot<'a> {
             .x_label_formatter(&|x| (self.x_label)(*x))
             .y_label_formatter(&|y| (self.y_label)(*y))
             .draw()?;
-        for Curve { name, color, is_floor, points } in &panel.curves {
+        for Curve { name, color, is_dashed, points } in &panel.curves {
             let points = points.iter().map(|&(x, y)| (x, y.max(1.0)));
             if points.len() <= MARKS_MAX {
                 chart.draw_series(points.clone().map(|at| Circle::new(at, 3, color.filled())))?;
             }
             let style = color.stroke_width(2);
-            let series = if *is_floor {
+            let series = if *is_dashed {
                 chart.draw_series(DashedLineSeries::new(points, 6, 4, style))?
             } else {
                 chart.draw_series(LineSeries::new(points, style))?
             };
-            let gap = if *is_floor { 4 } else { 0 };
+            let gap = if *is_dashed { 4 } else { 0 };
             let sample = move |(x, y)| DashedPathElement::new([(x, y), (x + 26, y)], 6, gap, style);
             series.label(name).legend(sample);
         }
@@ -167,20 +174,17 @@ pub(crate) fn median_at(rounds: &[&Distribution], quantile: f64) -> f64 {
 /// Plots the percentiles of each distribution that has times.
 pub(crate) fn percentiles(distributions: &Distributions, title: &str, host: &str) -> String {
     let filled = distributions.iter().filter(|(_, times)| !times.is_empty());
-    let curves = filled.zip(COLORS.into_iter().cycle()).map(|((name, times), color)| Curve {
-        name: name.clone(),
-        color,
-        is_floor: false,
-        points: percentile_points(&[times]),
-    });
+    let curves = filled
+        .enumerate()
+        .map(|(place, (name, times))| Curve::numbered(place, name, percentile_points(&[times])));
     Plot::by_percentile(title, host, curves.collect()).svg()
 }
 
 /// Plots the memory of programs in KiB, with a value for each hundredth of a day.
 pub(crate) fn memory(programs: &[(&str, &[u64])], title: &str, host: &str) -> String {
-    let curves = programs.iter().zip(COLORS.into_iter().cycle()).map(|((name, kib), color)| {
+    let curves = programs.iter().enumerate().map(|(place, (name, kib))| {
         let points = (0..).zip(*kib).map(|(percent, kib)| (float(percent), float(kib >> 10)));
-        Curve { name: (*name).to_owned(), color, is_floor: false, points: points.collect() }
+        Curve::numbered(place, name, points.collect())
     });
     let plot = Plot {
         title,

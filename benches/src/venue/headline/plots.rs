@@ -51,15 +51,16 @@ pub(super) fn write(directory: &Path, all: &[Rounds], rates: &[u64]) -> Result<(
 
 /// The curves of the orders and the floor of each durability. `points` gets the key of their row.
 fn curves(all: &[Rounds], points: impl Fn(&Rounds, &str) -> Vec<(f64, f64)>) -> Vec<Curve> {
-    let pairs = all.iter().zip(COLORS).map(|(rounds, color)| {
+    let pairs = all.iter().map(|rounds| {
+        let color = COLORS[usize::from(rounds.durability == Durability::Memory)];
         let [name, floor_name, floor_row] = match rounds.durability {
             Durability::Disk => ["confirmed from the disk (default)", "a bare write", "bare_write"],
             Durability::Memory => ["confirmed from memory", "an echo", "echo"],
         };
         let floor_name = format!("its floor: {floor_name}");
         [
-            Curve { name: name.into(), color, is_floor: false, points: points(rounds, "order") },
-            Curve { name: floor_name, color, is_floor: true, points: points(rounds, floor_row) },
+            Curve { name: name.into(), color, is_dashed: false, points: points(rounds, "order") },
+            Curve { name: floor_name, color, is_dashed: true, points: points(rounds, floor_row) },
         ]
     });
     pairs.flatten().collect()

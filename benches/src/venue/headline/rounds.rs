@@ -55,9 +55,15 @@ pub(super) fn measure(
     while all.iter().any(Rounds::needs_another) {
         for rounds in all.iter_mut().filter(|rounds| rounds.needs_another()) {
             let number = rounds.measured.len() + 1;
-            eprintln!("bench: round {number} with the durability {}", rounds.durability);
+            let most = rounds.attempts_max();
+            eprintln!("bench: round {number} of at most {most} with \"{}\"", rounds.durability);
             let round = Round::measure(rounds.durability, &folder.join("round"))?;
-            eprintln!("bench: the hypervisor took {} % of a core", round.steal_percent);
+            let verdict = if round.is_undisturbed() { "undisturbed" } else { "disturbed" };
+            eprintln!(
+                "bench: the round was {verdict}: the hypervisor took {} % of a core, and the limit \
+                 is {STEAL_PERCENT_MAX} %",
+                round.steal_percent
+            );
             rounds.measured.push(round);
         }
     }
@@ -98,9 +104,12 @@ fn steal_times() -> Result<Vec<Duration>, BenchError> {
 
 impl Rounds {
     /// A single round is a trial, and is never repeated.
+    const fn attempts_max(&self) -> usize {
+        if self.wanted == 1 { 1 } else { ATTEMPTS_PER_ROUND * self.wanted }
+    }
+
     fn needs_another(&self) -> bool {
-        let attempts = if self.wanted == 1 { 1 } else { ATTEMPTS_PER_ROUND * self.wanted };
-        self.is_disturbed() && self.measured.len() < attempts
+        self.is_disturbed() && self.measured.len() < self.attempts_max()
     }
 
     /// Whether too few rounds were undisturbed. All rounds count then.

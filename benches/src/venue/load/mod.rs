@@ -136,7 +136,7 @@ fn measure_backends(bench: &Args, folder: &Path, host: &Host) -> Result<Outcome,
     if let Some(path) = &bench.plot {
         let is_shown = |name: &str| matches!(name.rsplit('.').next(), Some("ouch" | "echo"));
         let shown = report.times.iter().filter(|(name, _)| is_shown(name)).cloned().collect();
-        fs::write(path, plot::percentiles(&shown, "Latency at fixed rates", &host.line()))?;
+        fs::write(path, plot::percentiles(&shown, "OUCH and the echo at each rate", &host.line()))?;
     }
     let text = report.text.trim_start().to_owned();
     Ok(Outcome::new(host, json, text, &report.figures).with(report.times))
