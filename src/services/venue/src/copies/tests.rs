@@ -51,8 +51,9 @@ fn a_directory_is_the_storage_only_with_the_recorded_days_and_on_its_mount() {
 fn a_lost_day_is_found_under_a_name_that_the_archive_does_not_have() {
     let scratch = Scratch::in_memory();
     let [archive, directory] = &["own", "copies"].map(|name| archived(&scratch, name, 5));
-    let (copies, last) = (Copies { directory, archive, host: 1 }, day_names(archive).unwrap());
-    let last = last.last().unwrap();
+    let copies = Copies { directory, archive, host: 1 };
+    let days = day_names(archive).unwrap();
+    let last = days.last().unwrap();
     fs::rename(archive.join(last), scratch.join("away")).unwrap();
     copies.check_history().expect("another host may be ahead");
     fs::rename(scratch.join("away"), archive.join("2701040001")).unwrap();
